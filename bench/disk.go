@@ -17,6 +17,8 @@ type DiskOptions struct {
 	SuiteOptions
 	Kvrocks     string   // path of the program; "" = not installed
 	Previous    string   // path of the release before, to compare starts with; "" = none
+	SQLite      string   // path of the program; "" = not installed
+	Vectors     string   // path of a file in the format fvecs; "" = none
 	MemoryBytes int64    // of a node; the size of all data follows from it
 	Only        []string // names of scenarios; nil = all
 }

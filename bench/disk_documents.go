@@ -3,7 +3,6 @@ package bench
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -44,13 +43,19 @@ func setDocument(i, extraBytes int) []string {
 
 // send executes commands in pipelines. It returns the server's CPU time for one command, and the last reply.
 func (t *trial) send(s *server, count int, command func(i int) []string) (cpuUs float64, last resp.Value) {
+	cpuUs = t.sendEach(s, count, command, func(_ int, reply resp.Value) { last = reply })
+	return cpuUs, last
+}
+
+// sendEach is send with a function for each reply.
+func (t *trial) sendEach(s *server, count int, command func(int) []string, visit func(int, resp.Value)) (cpuUs float64) {
 	const pipeline, cpuTickSeconds = 64, 0.01
 	if t.err != nil {
-		return 0, last
+		return 0
 	}
 	c, err := s.Dial(diskTimeout)
 	if !t.check(err) {
-		return 0, last
+		return 0
 	}
 	defer c.Close()
 	before := s.cpuSeconds()
@@ -61,11 +66,12 @@ func (t *trial) send(s *server, count int, command func(i int) []string) (cpuUs 
 		}
 		t.check(c.Flush())
 		for i := first; i < end && t.err == nil; i++ {
-			last, err = c.Receive()
-			t.check(cmp.Or(err, last.Err()))
+			if reply, err := c.Receive(); t.check(cmp.Or(err, reply.Err())) {
+				visit(i, reply)
+			}
 		}
 	}
-	return 1e6 * max(s.cpuSeconds()-before, cpuTickSeconds) / float64(count), last
+	return 1e6 * max(s.cpuSeconds()-before, cpuTickSeconds) / float64(count)
 }
 
 func (t *trial) call(s *server, args ...string) resp.Value {
@@ -179,94 +185,4 @@ func (t *trial) coldDocuments() {
 	t.note("seconds until it is ready after a stop", t.start(s))
 	t.note("documents that the index lacks then", float64(count)-t.indexInfo(s, "num_docs"))
 	t.note("documents that it has indexed again", t.indexInfo(s, "max_doc_id")-float64(count))
-}
-
-const dimensions, neighbours = 768, 10
-
-// embedding returns a vector near one of 100 topics.
-func embedding(i int) []float32 {
-	topic, noise := rand.New(rand.NewPCG(uint64(i%100), 1)), rand.New(rand.NewPCG(uint64(i), 2))
-	v := make([]float32, dimensions)
-	for d := range v {
-		v[d] = topic.Float32() - 0.5 + 2*(noise.Float32()-0.5)
-	}
-	return v
-}
-
-func blobOf(v []float32) string {
-	blob, _ := binary.Append(nil, binary.LittleEndian, v) // the type has a fixed size
-	return string(blob)
-}
-
-// exactNeighbours returns the keys of the nearest of the first embeddings, by cosine.
-func exactNeighbours(query []float32, count int) (keys []string) {
-	distances, order := make([]float64, count), make([]int, count)
-	for i := range count {
-		var product, squares float64
-		for d, x := range embedding(i) {
-			product += float64(x) * float64(query[d])
-			squares += float64(x) * float64(x)
-		}
-		distances[i], order[i] = -product/math.Sqrt(squares), i
-	}
-	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(distances[a], distances[b]) })
-	for _, i := range order[:neighbours] {
-		keys = append(keys, fmt.Sprint("doc:", i))
-	}
-	return keys
-}
-
-// vectors searches 100,000 vectors, most of which are on the disk.
-func (t *trial) vectors() {
-	const queries = 50
-	count := t.scaled(100_000)
-	s := t.redoubt(max(t.MemoryBytes/8, 128<<20))
-	t.call(s, strings.Fields(fmt.Sprint("FT.CREATE documents SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM ", dimensions,
-		" DISTANCE_METRIC COSINE"))...)
-	insertUs, _ := t.send(s, count, func(i int) []string {
-		return []string{"HSET", fmt.Sprint("doc:", i), "v", blobOf(embedding(i))}
-	})
-	reads := func() float64 { return t.info(s, "value_cache_misses") + t.info(s, "value_blocking_reads") }
-	readsBefore := reads()
-	queryUs, last := t.send(s, queries, func(i int) []string {
-		return []string{"FT.SEARCH", "documents", fmt.Sprintf("*=>[KNN %d @v $v]", neighbours), "NOCONTENT",
-			"PARAMS", "2", "v", blobOf(embedding(count + i)), "DIALECT", "2"}
-	})
-	found := 0.0
-	for _, key := range exactNeighbours(embedding(count+queries-1), count) {
-		if slices.ContainsFunc(last.Array, func(v resp.Value) bool { return v.Str == key }) {
-			found++
-		}
-	}
-	t.note("CPU of an insert, µs", insertUs)
-	t.note("CPU of a search for the 10 nearest, ms", queryUs/1000)
-	t.note("recall of the last search", found/neighbours)
-	t.note("reads of the disk for a search", (reads()-readsBefore)/queries)
-	t.stopAll()
-	t.besideVectorSets(insertUs, queryUs/float64(count))
-}
-
-// besideVectorSets compares with the HNSW of Redis 8. It gets a tenth of the vectors, because it is slow to build.
-func (t *trial) besideVectorSets(insertUs, usPerVector float64) {
-	if t.Redis == "" {
-		return
-	}
-	s, count := t.other(t.Redis, noLimit, "--save", ""), t.scaled(10_000)
-	if t.err != nil || call(s.Node, "VCARD", "vectors") != nil {
-		t.say("%s  skipping Redis: it has no vector sets", t.name)
-		return
-	}
-	addUs, _ := t.send(s, count, func(i int) []string {
-		return []string{"VADD", "vectors", "FP32", blobOf(embedding(i)), fmt.Sprint(i)}
-	})
-	search := func(options ...string) (cpuUs float64) {
-		cpuUs, _ = t.send(s, 200, func(i int) []string {
-			return append([]string{"VSIM", "vectors", "FP32", blobOf(embedding(count + i))}, options...)
-		})
-		return cpuUs
-	}
-	t.note("CPU of an insert ÷ that of Redis's VADD", insertUs/addUs)
-	exactUs := search("TRUTH") / float64(count)
-	t.note("CPU of a search for each vector ÷ that of VSIM TRUTH", usPerVector/exactUs)
-	t.note("vectors from which the approximate VSIM needs less CPU", search()/usPerVector)
 }

@@ -32,7 +32,12 @@ func diskScenarios() []diskScenario {
 		{"broken-transfer", (*trial).brokenTransfer},
 		{"documents", (*trial).documents},
 		{"cold-documents", (*trial).coldDocuments},
-		{"vectors", (*trial).vectors},
+		{"text", (*trial).text},
+		{"vectors", func(t *trial) { t.besideVectorSets(hardVectors(t.scaled(100_000), false), "NOQUANT") }},
+		{"real-vectors", (*trial).realVectors},
+		{"many-vectors", func(t *trial) { t.recallWithDeletions(hardVectors(t.scaled(500_000), false)) }},
+		{"drifting-vectors", func(t *trial) { t.recallWithDeletions(hardVectors(t.scaled(100_000), true)) }},
+		{"cold-vectors", (*trial).coldVectors},
 	}
 }
 

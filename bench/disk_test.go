@@ -1,7 +1,10 @@
 package bench
 
 import (
+	"encoding/binary"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +17,16 @@ func TestDiskScenarios(t *testing.T) {
 	}
 	redis, _ := exec.LookPath("redis-server") // "" = without it
 	suite := SuiteOptions{Redoubt: program, Redis: redis, Dir: t.TempDir(), Rounds: 1, Each: 300 * time.Millisecond}
-	report, err := RunDisk(t.Context(), DiskOptions{SuiteOptions: suite, MemoryBytes: 128 << 20}, t.Logf)
+	o := DiskOptions{SuiteOptions: suite, MemoryBytes: 128 << 20, Vectors: filepath.Join(t.TempDir(), "vectors")}
+	o.SQLite, _ = exec.LookPath("sqlite3")
+	var file []byte
+	for _, v := range hardVectors(1000, false).vectors {
+		file = append(binary.LittleEndian.AppendUint32(file, uint32(len(v))), blobOf(v)...)
+	}
+	if err := os.WriteFile(o.Vectors, file, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	report, err := RunDisk(t.Context(), o, t.Logf)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ func TestGoldenEffects(t *testing.T) {
 	results := ""
 	for _, log := range goldenEffects {
 		m, heard := newMember(log.config), xxhash.New()
-		m.handlers = nil
+		m.handlers, m.level = nil, LevelEffects
 		for _, effects := range goldenEntries(t, "testdata/level6/"+log.name+".gz") {
 			m.play(t, m.Index()+1, effects)
 			fmt.Fprintln(heard, m.heard.take())

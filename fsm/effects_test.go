@@ -93,7 +93,7 @@ func playedFiguresOf(s *Store) playedFigures {
 	return playedFigures{
 		s.Hash(), s.MemoryBytes(), s.space.PinnedBytes(), s.KeptBytes(),
 		ws.bytes, ws.replyBytes, ws.undoBytes, len(ws.locks), ws.keys,
-		ws.nextDueMs(), s.indexes.MemoryBytes(), fmt.Sprint(s.indexes.Backfills()),
+		ws.nextDueMs(), s.indexes.MemoryBytes(), fmt.Sprint(s.indexes.Backfills(), s.indexes.HasMoves(s.level)),
 	}
 }
 

@@ -132,7 +132,7 @@ func (w *indexWorld) randomWrite() Command {
 			{"COPY", key, w.key(), "REPLACE"}, {"MOVE", key, "1"}, {"PEXPIRE", key, soon},
 			{"HPEXPIRE", key, soon, "FIELDS", "1", field},
 			{"FT.DEL", "hashes", key}, {"EVAL", "return redis.pcall('FT.MGET', 'hashes', KEYS[1])", "1", key},
-			{"EVAL", "redis.call('HSET', KEYS[1], 't', 'undone') string.rep('x', 2^31)", "1", key},
+			{"EVAL", "redis.call('HSET', KEYS[1], 't', 'undone') string.rep('x', 2^30)", "1", key},
 			{"EVAL", "redis.call('DEL', KEYS[1]) return redis.pcall('FT.SEARCH', 'hashes', 'run*', 'WITHSCORES')", "1", key},
 		}
 	}

@@ -30,6 +30,7 @@ type diskCommand struct {
 	Duration time.Duration `placeholder:"TIME" default:"10s" help:"Length of one run."`
 	Previous string        `placeholder:"FILE" help:"The program of the release before, to compare starts with." shown:"none"`
 	Kvrocks  string        `placeholder:"FILE" help:"The program of Kvrocks." shown:"kvrocks in the path; skipped if there is none"`
+	Vectors  string        `placeholder:"FILE" help:"Real vectors in the format fvecs, for the scenario real-vectors." shown:"none"`
 	reportFlags
 }
 
@@ -42,7 +43,8 @@ func (c *diskCommand) run(ctx context.Context, stdout, stderr io.Writer) error {
 		return err
 	}
 	o := bench.DiskOptions{SuiteOptions: suite, Kvrocks: c.Kvrocks, MemoryBytes: int64(c.MemoryMB) << 20, Only: c.Only}
-	o.Previous = c.Previous
+	o.Previous, o.Vectors = c.Previous, c.Vectors
+	o.SQLite, _ = exec.LookPath("sqlite3") // "" = skipped
 	if o.Kvrocks == "" {
 		o.Kvrocks, _ = exec.LookPath("kvrocks") // "" = skipped
 	}

@@ -88,6 +88,7 @@ type walker struct {
 	step     int  // 1, or −1 for a walk backwards
 	// keepsLargeStubs: the visitor gets a large record with its stub, and its value is not read.
 	keepsLargeStubs bool
+	visited         *Record // the memory for all records that the visitor gets
 }
 
 func (t *tree) walker(d *disk, first, end, step int) walker {

@@ -229,14 +229,16 @@ func (c *child) each(w *walker, at int, visit func(r *Record) bool) bool {
 		}
 		return false
 	}
-	var r Record
-	l := w.leaf(c)
+	if w.visited == nil {
+		w.visited = new(Record)
+	}
+	l, r := w.leaf(c), w.visited
 	if at == 0 && w.end-w.position >= c.count {
 		prefetch(l.page)
 	}
 	for end, step := max(-1, min(at+w.end-w.position, c.count)), w.step; at != end; at += step {
-		w.decode(l, at, &r)
-		if !visit(&r) {
+		w.decode(l, at, r)
+		if !visit(r) {
 			return false
 		}
 	}

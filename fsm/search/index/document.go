@@ -18,6 +18,7 @@ type Document struct {
 	store    *Store
 	cutoffMs int64
 	isJSON   bool
+	record   keyspace.Record
 	root     document.Node
 	fields   keyspace.Items
 }
@@ -38,24 +39,29 @@ func (x *Index) Member(key []byte) *Document {
 }
 
 func (x *Index) documentAt(key []byte, cutoffMs int64) *Document {
-	var r keyspace.Record
-	place, _ := x.Space.Peek(DocumentsDB, key, &r) // a value of another type stays on the disk
-	if r.Kind != x.kind() || r.Expired(cutoffMs) {
-		x.Count(2 + len(key)/32)
-		return nil
-	}
-	x.Space.Get(DocumentsDB, place, key, &r)
-	x.CountLookup(key, &r)
-	d := &Document{Key: key, store: x.Store, cutoffMs: cutoffMs, isJSON: x.IsJSON}
-	if d.isJSON {
-		d.root = x.JSON(&r)
+	if d := new(Document); x.openDocument(d, key, cutoffMs) {
 		return d
 	}
-	d.fields = x.Space.Items(&r)
-	if !d.fields.HasLive(cutoffMs) {
-		return nil
+	return nil
+}
+
+// openDocument overwrites d.
+func (x *Index) openDocument(d *Document, key []byte, cutoffMs int64) (found bool) {
+	*d = Document{Key: key, store: x.Store, cutoffMs: cutoffMs, isJSON: x.IsJSON}
+	r := &d.record
+	place, _ := x.Space.Peek(DocumentsDB, key, r) // a value of another type stays on the disk
+	if r.Kind != x.kind() || r.Expired(cutoffMs) {
+		x.Count(2 + len(key)/32)
+		return false
 	}
-	return d
+	x.Space.Get(DocumentsDB, place, key, r)
+	x.CountLookup(key, r)
+	if d.isJSON {
+		d.root = x.JSON(r)
+		return true
+	}
+	d.fields = x.Space.Items(r)
+	return d.fields.HasLive(cutoffMs)
 }
 
 // kind returns that of the documents.

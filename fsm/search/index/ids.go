@@ -38,13 +38,32 @@ func (s *Store) sorted(ids []ID) []ID {
 		slices.Sort(ids)
 		return slices.Compact(ids)
 	}
-	ids = ids[:0]
+	return appendBits(ids[:0], first, bitmap)
+}
+
+func appendBits(ids []ID, first ID, bitmap []uint64) []ID {
 	for i, word := range bitmap {
 		for ; word != 0; word &= word - 1 {
 			ids = append(ids, first+ID(64*i+bits.TrailingZeros64(word)))
 		}
 	}
 	return ids
+}
+
+func countBits(bitmap []uint64) (count int) {
+	for _, word := range bitmap {
+		count += bits.OnesCount64(word)
+	}
+	return count
+}
+
+// listOfBits takes a bitmap that begins with the ID 0.
+func (s *Store) listOfBits(bitmap []uint64) []ID {
+	const idsPerStep = 32
+	count := countBits(bitmap)
+	s.Count(count / idsPerStep)
+	s.Allocate(idSize * count)
+	return appendBits(make([]ID, 0, count), 0, bitmap)
 }
 
 // idSet finds an ID in an ascending list.

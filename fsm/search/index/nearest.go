@@ -23,16 +23,17 @@ type vectorSearch struct {
 	node      *query.Node
 	field     *schema.Field
 	target    *vector.Query
+	document  Document       // memory for measure
 	distances map[ID]float64 // that are known, as measure returns them
 }
 
 func (s *Search) vectorSearchOf(q *query.Node) *vectorSearch {
 	if s.vectors[q] == nil {
-		const bytesPerDimension = 32
+		const bytesPerDimension, usualMeasured = 32, 100
 		f := q.Fields[0]
 		s.Count(f.Vector.Dimensions / 4)
 		s.Allocate(f.Vector.RotatedDimensions() * bytesPerDimension)
-		s.vectors[q] = &vectorSearch{s, q, f, f.Vector.NewQuery(q.Text), map[ID]float64{}}
+		s.vectors[q] = &vectorSearch{s, q, f, f.Vector.NewQuery(q.Text), Document{}, make(map[ID]float64, usualMeasured)}
 	}
 	return s.vectors[q]
 }
@@ -59,8 +60,8 @@ func (v *vectorSearch) measure(id ID, key []byte) (least float64, hasVector bool
 	if key == nil {
 		key = v.Key(id)
 	}
-	d := v.Document(key)
-	if d == nil { // it has expired, and the search drops it later
+	d := &v.document
+	if !v.openDocument(d, key, v.CutoffMs) { // it has expired, and the search drops it later
 		return least, false
 	}
 	_ = v.eachValue(d, v.field, func(blob []byte) { // a document with a wrong value is no hit
@@ -77,16 +78,35 @@ func (v *vectorSearch) measure(id ID, key []byte) (least float64, hasVector bool
 	return least, hasVector
 }
 
-// among names the documents in which a search looks. With isAll nothing lists them, which would take longer than a
-// search in partitions.
+// among names the documents in which a search looks. A long list would take longer than the search in partitions, so
+// there are two other forms.
 type among struct {
-	ids   []ID // ascending
-	isAll bool // all that are not stale
+	ids    []ID     // ascending
+	bitmap []uint64 // as from findBits
+	isAll  bool     // all that are not stale
 }
 
-func (v *vectorSearch) idsOf(a among) []ID {
-	if a.isAll {
-		return v.withoutStale(v.list([]byte{allItem}))
+// findAmong is find without the stale documents.
+func (s *Search) findAmong(n *node) among {
+	if n.Op == query.All {
+		return among{isAll: true}
+	}
+	bitmap := s.findBits(n)
+	if bitmap == nil {
+		return among{ids: s.withoutStale(s.find(n))}
+	}
+	for _, id := range s.stale {
+		bitmap[id/64] &^= 1 << (id % 64)
+	}
+	return among{bitmap: bitmap}
+}
+
+func (s *Search) idsOf(a among) []ID {
+	switch {
+	case a.isAll:
+		return s.withoutStale(s.list([]byte{allItem}))
+	case a.bitmap != nil:
+		return s.listOfBits(a.bitmap)
 	}
 	return a.ids
 }
@@ -123,15 +143,22 @@ func (v *vectorSearch) scanCodes(a among, visit func(vector.Candidate)) {
 func (v *vectorSearch) request(a among) partition.Request {
 	r := partition.Request{Blob: v.node.Text, Effort: cmp.Or(v.node.EFRuntime, v.field.Vector.EFRuntime)}
 	switch {
+	case a.bitmap != nil:
+		r.Accepts, r.OnlyLen = (&idSet{bitmap: a.bitmap}).has, countBits(a.bitmap)
 	case !a.isAll:
 		r.Accepts, r.OnlyLen = new(v.setOf(a.ids)).has, len(a.ids)
-		r.Only = func(yield func(uint64) bool) {
-			for i := 0; i < len(a.ids) && yield(uint64(a.ids[i])); i++ {
-			}
-		}
 	case len(v.stale) > 0:
 		stale := v.setOf(v.stale)
 		r.Accepts = func(id uint64) bool { return !stale.has(id) }
+	}
+	if !a.isAll {
+		r.Only = func(yield func(uint64) bool) {
+			for _, id := range v.idsOf(a) {
+				if !yield(uint64(id)) {
+					return
+				}
+			}
+		}
 	}
 	return r
 }
@@ -201,9 +228,8 @@ func (v *vectorSearch) rerank(rest []vector.Candidate, k int) (ids []ID) {
 			exact.Add(vector.Candidate{ID: uint64(ids[position]), Low: distance, High: distance})
 			return true
 		})
-		exact.Prune()
 	}
-	best := exact.Prune()
+	best := exact.ByLow()
 	ids = ids[:0]
 	for _, c := range best[:min(k, len(best))] {
 		ids = append(grown(v.Allocate, ids, 1, idSize), ID(c.ID))

@@ -102,9 +102,46 @@ func (s *Search) byCost(nodes []*node) []*node {
 
 // find returns a list that the caller owns.
 func (s *Search) find(n *node) (ids []ID) {
+	if bitmap := s.findBits(n); bitmap != nil {
+		return s.listOfBits(bitmap)
+	}
 	ids = s.findAny(n)
 	s.Allocate(idSize * len(ids))
 	return ids
+}
+
+// findBits is find for a union of many postings: it returns a bit for each ID. That needs no sort, and no list that
+// grows. For any other node it returns nil.
+func (s *Search) findBits(n *node) (bitmap []uint64) {
+	const minBlocks, wordsPerBlock, wordsPerStep = 8, 64, 32
+	words := int(s.LastID/64) + 1
+	if n.Op != query.Or && n.sets == nil || s.cost(n) < max(minBlocks, words/wordsPerBlock) {
+		return nil
+	}
+	s.Count(words / wordsPerStep)
+	s.Allocate(idSize * words)
+	bitmap = make([]uint64, words)
+	s.setBits(bitmap, n)
+	return bitmap
+}
+
+func (s *Search) setBits(bitmap []uint64, n *node) {
+	if n.Op != query.Or && n.sets == nil {
+		for _, id := range s.find(n) {
+			bitmap[id/64] |= 1 << (id % 64)
+		}
+		return
+	}
+	for _, child := range n.children {
+		s.setBits(bitmap, child)
+	}
+	for _, set := range n.sets {
+		s.eachBlock(set, func(_ *schema.Field, postings []posting) {
+			for _, p := range postings {
+				bitmap[p.id/64] |= 1 << (p.id % 64)
+			}
+		})
+	}
 }
 
 func (s *Search) findAny(n *node) (ids []ID) {

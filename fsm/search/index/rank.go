@@ -67,6 +67,7 @@ type ranking struct {
 	*Search
 	by       Scoring
 	hits     idSet
+	sums     []float64 // memory with a zero for each hit
 	words    []word
 	hasWords bool // even if no hit has one
 }
@@ -87,29 +88,31 @@ func (s *Search) rankingBy(by Scoring) *ranking {
 	}
 	r.hits = s.setOf(s.Hits)
 	s.Allocate(idSize * len(s.Hits))
-	sums := make([]float64, len(s.Hits))
+	r.sums = make([]float64, len(s.Hits))
 	for _, set := range s.scored {
-		r.addWord(set, sums)
+		r.addWord(set)
 	}
 	return r
 }
 
-// addWord takes a zero for each hit, and leaves these as they were.
-func (r *ranking) addWord(set *termSet, sums []float64) {
+func (r *ranking) addWord(set *termSet) {
 	const logarithmSteps, postingsPerStep = 20, 32
-	w := word{weight: set.weight}
+	w, sums, blocks := word{weight: set.weight}, r.sums, 0
+	r.eachRange(set, func(_ *schema.Field, from, to int) { blocks += to - from })
+	w.ids = grown(r.Allocate, w.ids, min(blocks*maxBlockBytes, len(r.Hits)), idSize)
 	documents, isOneList, last := len(set.fresh), true, ID(0)
 	r.eachBlock(set, func(f *schema.Field, postings []posting) {
 		r.Count(len(postings) / postingsPerStep)
 		isOneList, last = isOneList && postings[0].id > last, postings[len(postings)-1].id
-		w.ids = r.withRoom(w.ids, len(postings))
 		for _, p := range postings {
 			if r.isStale(p.id) {
 				continue
 			}
 			documents++
 			if position, isHit := r.hits.position(p.id); isHit {
-				w.ids = append(w.ids, p.id)
+				if sums[position] == 0 { // so it comes once, unless its field has no weight
+					w.ids = append(grown(r.Allocate, w.ids, 1, idSize), p.id)
+				}
 				sums[position] += float64(float64(p.count) * f.Weight)
 			}
 		}
@@ -119,7 +122,7 @@ func (r *ranking) addWord(set *termSet, sums []float64) {
 	}
 	for _, f := range set.fresh {
 		if position, isHit := r.hits.position(f.id); isHit {
-			w.ids, sums[position] = append(r.withRoom(w.ids, 1), f.id), f.value
+			w.ids, sums[position] = append(grown(r.Allocate, w.ids, 1, idSize), f.id), f.value
 		}
 	}
 	if len(w.ids) == 0 {
@@ -140,8 +143,8 @@ func (r *ranking) addWord(set *termSet, sums []float64) {
 // word. It needs no length and no row.
 func (r *ranking) contenders(most int) (ids []ID) {
 	const postingsPerStep = 16
-	r.Allocate(idSize * (len(r.Hits) + most))
-	bounds := make([]float64, len(r.Hits))
+	r.Allocate(idSize * most)
+	bounds := r.sums
 	for _, w := range r.words {
 		r.Count(len(w.ids) / postingsPerStep)
 		var frequency, bound float64

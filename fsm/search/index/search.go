@@ -46,14 +46,12 @@ func (x *Index) prepareSearch(q *query.Query) (s *Search, root *node) {
 
 func (s *Search) run(q *query.Query, root *node) {
 	fresh := s.readStale(root)
-	if q.Nearest != nil && root.Op == query.All {
-		s.Hits = s.vectorSearchOf(q.Nearest).nearest(among{isAll: true}, fresh, q.K)
+	if q.Nearest != nil {
+		s.Hits = s.vectorSearchOf(q.Nearest).nearest(s.findAmong(root), fresh, q.K)
 		return
 	}
 	s.Hits = s.withoutStale(s.find(root))
-	if q.Nearest != nil {
-		s.Hits = s.vectorSearchOf(q.Nearest).nearest(among{ids: s.Hits}, fresh, q.K)
-	} else if len(fresh) > 0 {
+	if len(fresh) > 0 {
 		s.Hits = s.sorted(append(grown(s.Allocate, s.Hits, len(fresh), idSize), fresh...))
 	}
 }

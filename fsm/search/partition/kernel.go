@@ -39,15 +39,25 @@ func plainDifference(dst []int8, v []float32, c centre, factor float32) {
 	}
 }
 
-// plainSignSum returns the sum of those elements of a query whose bit in signs is set.
-func plainSignSum(signs []byte, query []int8) (sum int32) {
-	for first := 0; first < len(query); first += vector.GroupDimensions {
-		group := (*[vector.GroupDimensions]int8)(query[first:])
-		for j, bits := range (*[lanes]byte)(signs[first/8:]) {
-			for b := range 8 {
-				sum += int32(group[b*lanes+j]) * int32(bits>>b&1)
+// plainSignSums takes the signs at each of some starts. It sums those elements of a query whose bit is set there.
+func plainSignSums(sums []int32, signs []byte, starts []int32, query []int8) {
+	for i, start := range starts {
+		sum := int32(0)
+		for first := 0; first < len(query); first += vector.GroupDimensions {
+			group := (*[vector.GroupDimensions]int8)(query[first:])
+			for j, bits := range (*[lanes]byte)(signs[int(start)+first/8:]) {
+				for b := range 8 {
+					sum += int32(group[b*lanes+j]) * int32(bits>>b&1)
+				}
 			}
 		}
+		sums[i] = sum
 	}
-	return sum
+}
+
+// signSum is signSums for one start.
+func signSum(signs []byte, query []int8) int32 {
+	var sum, start [1]int32
+	signSums(sum[:], signs, start[:], query)
+	return sum[0]
 }

@@ -17,11 +17,14 @@ func difference(dst []int8, v []float32, c centre, factor float32) {
 	differenceAVX2(&dst[:len(v)][0], &v[0], &c.integers[:2*len(v)][0], len(v), c.scale, factor)
 }
 
-func signSum(signs []byte, query []int8) int32 {
+// signSums takes at least one start, and these ascend.
+func signSums(sums []int32, signs []byte, starts []int32, query []int8) {
 	if !cpu.X86.HasAVX2 {
-		return plainSignSum(signs, query)
+		plainSignSums(sums, signs, starts, query)
+		return
 	}
-	return signSumAVX2(&signs[:len(query)/8][0], &query[0], len(query))
+	signs = signs[:int(starts[len(starts)-1])+len(query)/8]
+	signSumsAVX2(&sums[:len(starts)][0], &signs[0], &starts[0], len(starts), &query[0], len(query))
 }
 
 // Each n is a positive multiple of vector.GroupDimensions.
@@ -33,4 +36,4 @@ func distanceAVX2(v *float32, integers *byte, n int, scale float32) float32
 func differenceAVX2(dst *int8, v *float32, integers *byte, n int, scale, factor float32)
 
 //go:noescape
-func signSumAVX2(signs *byte, query *int8, n int) int32
+func signSumsAVX2(sums *int32, signs *byte, starts *int32, count int, query *int8, n int)

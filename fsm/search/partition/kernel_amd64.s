@@ -85,15 +85,21 @@ round:
 	VPADDW     Y2, Y5, Y5;           \
 	VPSRLW     $1, Y1, Y1
 
-// func signSumAVX2(signs *byte, query *int8, n int) int32
-TEXT ·signSumAVX2(SB), NOSPLIT, $0-28
-	MOVQ     signs+0(FP), SI
-	MOVQ     query+8(FP), DI
-	MOVQ     n+16(FP), CX
-	VPXOR    Y0, Y0, Y0
+// func signSumsAVX2(sums *int32, signs *byte, starts *int32, count int, query *int8, n int)
+TEXT ·signSumsAVX2(SB), NOSPLIT, $0-48
+	MOVQ     sums+0(FP), DX
+	MOVQ     starts+16(FP), BX
+	MOVQ     count+24(FP), R8
 	VPCMPEQB Y4, Y4, Y4
 	VPABSB   Y4, Y3     // 1 in each byte
 	VPABSW   Y4, Y4     // 1 in each 16 bits
+
+posting:
+	MOVL  (BX), SI
+	ADDQ  signs+8(FP), SI
+	MOVQ  query+32(FP), DI
+	MOVQ  n+40(FP), CX
+	VPXOR Y0, Y0, Y0
 
 group:
 	VMOVDQU  (SI), Y1
@@ -119,7 +125,10 @@ group:
 	VPADDD       X1, X0, X0
 	VPSRLDQ      $4, X0, X1
 	VPADDD       X1, X0, X0
-	VMOVD        X0, AX
+	VMOVD        X0, (DX)
+	ADDQ         $4, DX
+	ADDQ         $4, BX
+	DECQ         R8
+	JNZ          posting
 	VZEROUPPER
-	MOVL         AX, ret+24(FP)
 	RET

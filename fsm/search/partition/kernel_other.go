@@ -8,4 +8,6 @@ func difference(dst []int8, v []float32, c centre, factor float32) {
 	plainDifference(dst, v, c, factor)
 }
 
-func signSum(signs []byte, query []int8) int32 { return plainSignSum(signs, query) }
+func signSums(sums []int32, signs []byte, starts []int32, query []int8) {
+	plainSignSums(sums, signs, starts, query)
+}

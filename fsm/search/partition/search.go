@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"cmp"
 	"iter"
 	"math"
 	"math/bits"
@@ -25,54 +24,51 @@ type Request struct {
 // DefaultEffort finds about 95 % of the ten nearest vectors in hard data.
 const DefaultEffort = 10
 
-// ranked is a partition with its distance from a vector.
-type ranked struct {
-	number          number
-	centre          centre
-	distance, order float32
-}
-
-// centresBy appends those with a tag to a list. They are valid until the index changes.
-func (x *Index) centresBy(v []float32, tag byte, list []ranked) []ranked {
-	const rankedBytes = 48
-	from, to := x.span(tag)
-	x.Allocate((to - from) * rankedBytes)
-	list = slices.Grow(list, to-from)
+// byDistance returns the partitions whose centres are at some positions, the nearest to a vector first. With
+// isByProduct, it is the one with the highest inner product.
+func (x *Index) byDistance(v []float32, from, to int, isByProduct bool) iter.Seq[number] {
+	const comparisonsPerStep = 16
+	x.Count((to - from) * bits.Len(uint(to-from)) / comparisonsPerStep)
+	x.Allocate(8 * (to - from))
+	keys := make([]uint64, 0, to-from) // integers sort much faster than structs
 	for name, value := range x.items.Items(from, to) {
 		c := x.centreOf(value)
 		d := distance(v, c)
-		list = append(list, ranked{numberAt(name), c, d, d})
-	}
-	return list
-}
-
-func (x *Index) sort(list []ranked) {
-	const comparisonsPerStep = 8
-	x.Count(len(list) * bits.Len(uint(len(list))) / comparisonsPerStep)
-	slices.SortFunc(list, func(a, b ranked) int {
-		if a.order != b.order {
-			return cmp.Compare(a.order, b.order)
+		if isByProduct {
+			d -= c.squares
 		}
-		return cmp.Compare(a.number, b.number)
-	})
+		order := math.Float32bits(d)
+		order ^= uint32(int32(order)>>31) | 1<<31 // so negative numbers come first
+		keys = append(keys, uint64(order)<<32|uint64(numberAt(name)))
+	}
+	slices.Sort(keys)
+	return func(yield func(number) bool) {
+		for i := 0; i < len(keys) && yield(number(keys[i])); i++ {
+		}
+	}
 }
 
 // scan estimates the distances from one vector.
 type scan struct {
 	*Index
 	Request
-	limit *float64 // visit gets no vector that is probably further away
-	visit func(vector.Candidate)
+	nearest *vector.Candidates
 
-	query          []float32 // rotated
-	offset, factor float64   // turn the result of the formula of encode into a distance
-	deviations     float64   // how many standard errors the bounds are away from the estimate
-	budget, passed int       // postings that pass the filter
+	// Of a search for a range.
+	radius, reach float64
+	visit         func(id uint64)
+	hasMetRange   bool // in the current stage
+
+	query            []float32 // rotated
+	offset, factor   float64   // turn the result of the formula of encode into a distance
+	deviations       float64   // how many standard errors the bounds are away from the estimate
+	stageEnd, passed int       // postings that pass the filter
 
 	// Of the current partition.
 	difference            []int8
 	sum                   int32
 	base, perSum, perUnit float64
+	starts, sums          []int32 // memory for one block
 }
 
 // begin returns false if the vector of the request is too odd for estimates. Then it has visited all vectors.
@@ -95,14 +91,17 @@ func (s *scan) begin(deviations float64) bool {
 	if s.Only != nil {
 		vectors = min(vectors, s.OnlyLen)
 	}
-	s.budget = int(100 * math.Sqrt(float64(vectors)*effort))
-	s.difference = make([]int8, s.dimensions)
+	s.stageEnd = int(tuneA * math.Sqrt(float64(vectors)) * effort)
+	if s.Len() <= smallLen {
+		s.stageEnd = smallLen
+	}
+	s.difference, s.starts, s.sums = make([]int8, s.dimensions), make([]int32, s.blockSlots), make([]int32, s.blockSlots)
 	switch s.space.Metric {
 	case vector.L2:
 		s.query, s.factor = s.rotate(s.Blob, length), 1
 	case vector.Cosine:
 		s.query, s.factor = s.rotate(s.Blob, length), 0.5
-	case vector.IP: // the length of the query changes no order, and the errors are least near the centres
+	case vector.IP: // the length of the query changes no order, and the errors are least near the vectors
 		near := s.usualLength()
 		s.query, s.factor = s.rotateTimes(s.Blob, near/length), length/near/2
 		s.offset = 1 - float64(s.factor*near*near)
@@ -110,44 +109,46 @@ func (s *scan) begin(deviations float64) bool {
 	return true
 }
 
-// usualLength returns that of some centre.
+// usualLength returns about the length of some vector in an index for the inner product. See encode.
 func (s *scan) usualLength() float64 {
-	first, end := s.items.Rank([]byte{centreItem}), s.items.Rank([]byte{blockItem})
-	for _, value := range s.items.Items(first, end) {
-		if squares := s.centreOf(value).squares; squares > 0x1p-100 {
-			return math.Sqrt(float64(squares))
+	for _, block := range s.items.Items(s.items.Rank(nameOf(blockItem, firstRegular)), s.items.Rank([]byte{homeItem})) {
+		factor := float64(floatAt(block, factorAt))
+		residual := float64(factor * factor * float64(s.dimensions) * 2 / math.Pi)
+		if squares := residual - float64(floatAt(block, baseAt)); squares > 0x1p-100 {
+			return math.Sqrt(squares)
 		}
 	}
 	return 1
 }
 
-// run scans the nearest partitions until the budget is used up, and isDone agrees.
-func (s *scan) run(isDone func() bool) {
+// run scans the nearest partitions, in stages that grow. It ends after a stage that has found nothing. No fixed budget
+// fits all data: tight clusters need a few partitions, and noise needs all.
+func (s *scan) run() {
 	const postingsPerLookup = 200
 	if s.Only != nil && s.OnlyLen*postingsPerLookup < s.Len() {
 		s.lookUp()
 		return
 	}
+	s.Count(min(s.stageEnd, s.Len())) // in advance, so that a quick attempt ends before it has done much
 	s.addAll(s.blocks(extreme), math.Inf(-1))
-	partitions := s.centresBy(s.query, drainingItem, s.centresBy(s.query, centreItem, nil))
-	if s.space.Metric == vector.IP {
-		for i := range partitions {
-			partitions[i].order -= partitions[i].centre.squares
+	from, to := s.items.Rank([]byte{centreItem}), s.items.Rank([]byte{drainingItem + 1})
+	limit, end := math.Inf(1), s.items.Rank([]byte{homeItem})
+	for p := range s.byDistance(s.query, from, to, s.space.Metric == vector.IP) {
+		isBlurred := s.enter(p)
+		if s.passed >= s.stageEnd && !isBlurred {
+			if s.nearest.Limit == limit && !math.IsInf(limit, 1) && !s.hasMetRange {
+				return
+			}
+			limit, s.hasMetRange, s.stageEnd = s.nearest.Limit, false, int(float64(s.passed)*tuneG)
 		}
-	}
-	s.sort(partitions)
-	for _, p := range partitions {
-		// Within the rounding of the centres, their order says nothing.
-		isBlurred := p.distance < float32(p.centre.scale*p.centre.scale)*float32(s.dimensions)
-		if s.passed >= s.budget && !isBlurred && isDone() {
-			return
-		}
-		s.enter(p.centre, p.distance)
-		for _, block := range s.blocks(p.number) {
+		for name, block := range s.items.Items(s.items.Rank(nameOf(blockItem, p)), end) {
+			if numberAt(name) != p {
+				break
+			}
 			s.estimate(block)
 		}
 	}
-	if math.IsInf(*s.limit, 1) {
+	if math.IsInf(s.nearest.Limit, 1) {
 		s.addAll(s.blocks(undefined), math.Inf(1))
 	}
 }
@@ -159,12 +160,11 @@ func (s *scan) lookUp() {
 		for _, home := range s.items.Items(first, end) {
 			switch p, slot := homeOf(home); p {
 			case undefined:
-				s.visit(vector.Candidate{ID: id, Low: math.Inf(1), High: math.Inf(1)})
+				s.add(vector.Candidate{ID: id, Low: math.Inf(1), High: math.Inf(1)})
 			case extreme:
-				s.visit(vector.Candidate{ID: id, Low: math.Inf(-1), High: math.Inf(1)})
+				s.add(vector.Candidate{ID: id, Low: math.Inf(-1), High: math.Inf(1)})
 			default:
-				c := s.centreOfPartition(p)
-				s.enter(c, distance(s.query, c))
+				s.enter(p)
 				block, _ := s.items.Item(s.blockName(p, slot))
 				s.estimate(block[slot%s.blockSlots*s.postingBytes:][:s.postingBytes])
 			}
@@ -176,65 +176,71 @@ func (s *scan) lookUp() {
 func (s *scan) addAll(blocks iter.Seq2[[]byte, []byte], low float64) {
 	for _, block := range blocks {
 		for posting := range slices.Chunk(block, s.postingBytes) {
-			if id := idOf(posting); low <= *s.limit && (s.Accepts == nil || s.Accepts(id)) {
-				s.visit(vector.Candidate{ID: id, Low: low, High: math.Inf(1)})
+			if id := idOf(posting); s.Accepts == nil || s.Accepts(id) {
+				s.add(vector.Candidate{ID: id, Low: low, High: math.Inf(1)})
 			}
 		}
 	}
 }
 
-// enter prepares the estimates for a partition.
-func (s *scan) enter(c centre, distance float32) {
-	unit, sum := roundedDifference(s.difference, s.query, c, distance)
-	s.sum, s.base = sum, s.offset+float64(s.factor*float64(distance))
+// enter prepares the estimates for a partition. It reports whether the query is within the rounding of its centre.
+// Then the order of the partitions says nothing.
+func (s *scan) enter(p number) (isBlurred bool) {
+	c := s.centreOfPartition(p)
+	d := distance(s.query, c)
+	unit, sum := roundedDifference(s.difference, s.query, c, d)
+	s.sum, s.base = sum, s.offset+float64(s.factor*float64(d))
 	s.perSum = 2 * s.factor * float64(unit)
-	s.perUnit = 2 * s.factor * errorPerFactor * s.deviations * math.Sqrt(float64(distance))
+	s.perUnit = 2 * s.factor * errorPerFactor * s.deviations * math.Sqrt(float64(d))
+	return d < float32(c.scale*c.scale)*float32(s.dimensions)
 }
 
-// estimate takes postings of the current partition.
+// estimate takes at most one block of the current partition. Separate loops let the processor overlap the postings.
 func (s *scan) estimate(postings []byte) {
-	for ; len(postings) > 0; postings = postings[s.postingBytes:] {
-		head := (*[signsAt]byte)(postings)[:]
-		if s.Accepts != nil && !s.Accepts(idOf(head)) {
-			continue
-		}
-		s.passed++
-		factor, product := float64(floatAt(head, factorAt)), float64(2*signSum(postings[signsAt:], s.difference)-s.sum)
-		estimate := s.base + float64(s.factor*float64(floatAt(head, baseAt))) - float64(factor*s.perSum*product)
-		if width := float64(factor * s.perUnit); estimate-width <= *s.limit {
-			s.visit(vector.Candidate{ID: idOf(head), Low: estimate - width, High: estimate + width})
+	starts := s.starts[:0]
+	for start := 0; start < len(postings); start += s.postingBytes {
+		if s.Accepts == nil || s.Accepts(idOf(postings[start:])) {
+			starts = append(starts, int32(start))
 		}
 	}
+	if len(starts) == 0 {
+		return
+	}
+	s.passed += len(starts)
+	sums := s.sums[:len(starts)]
+	signSums(sums, postings[signsAt:], starts, s.difference)
+	limit := max(s.nearest.Limit, s.reach)
+	for i, start := range starts {
+		head := (*[signsAt]byte)(postings[start:])[:]
+		factor, product := float64(floatAt(head, factorAt)), float64(2*sums[i]-s.sum)
+		estimate := s.base + float64(s.factor*float64(floatAt(head, baseAt))) - float64(factor*s.perSum*product)
+		if width := float64(factor * s.perUnit); estimate-width <= limit {
+			s.add(vector.Candidate{ID: idOf(head), Low: estimate - width, High: estimate + width})
+		}
+	}
+}
+
+func (s *scan) add(c vector.Candidate) {
+	s.nearest.Add(c)
+	if s.visit != nil && c.Low <= s.radius {
+		s.visit(c.ID)
+	}
+	s.hasMetRange = s.hasMetRange || s.visit != nil && c.Low+c.High <= 2*s.reach
 }
 
 // Nearest adds the vectors that may be among the nearest to the candidates.
 func (x *Index) Nearest(r Request, c *vector.Candidates) {
-	s := scan{Index: x, Request: r, limit: &c.Limit, visit: c.Add}
-	if !s.begin(2) {
-		return
+	s := scan{Index: x, Request: r, nearest: c, reach: math.Inf(-1)}
+	if s.begin(tuneS) {
+		s.run()
 	}
-	s.run(func() bool {
-		if math.IsInf(c.Limit, 1) { // some IDs have very many vectors
-			c.Prune()
-			s.budget = 2 * s.passed
-		}
-		return !math.IsInf(c.Limit, 1)
-	})
 }
 
-// Within calls visit for the vectors that may be within a radius. An ID may come more than once. The scan goes on
-// while it meets vectors within the reach.
+// Within calls visit for the vectors that may be within a radius. An ID may come more than once. It scans as far as a
+// search for the nearest would, and further while it meets vectors within the reach.
 func (x *Index) Within(r Request, radius, reach float64, visit func(id uint64)) {
-	s, lastMet := scan{Index: x, Request: r, limit: &reach}, 0
-	s.visit = func(c vector.Candidate) {
-		if c.Low <= radius {
-			visit(c.ID)
-		}
-		if c.Low+c.High <= 2*reach {
-			lastMet = s.passed
-		}
-	}
+	s := scan{Index: x, Request: r, nearest: vector.NewCandidates(x, DefaultEffort), radius: radius, reach: reach, visit: visit}
 	if s.begin(3) {
-		s.run(func() bool { return s.passed >= lastMet+s.budget })
+		s.run()
 	}
 }

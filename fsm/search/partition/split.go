@@ -157,10 +157,12 @@ func (x *Index) neighbours(v []float32) (list []neighbour) {
 	if x.count(centreItem) == 0 {
 		x.addCentre(v)
 	}
-	all := x.centresBy(v, centreItem, nil)
-	x.sort(all)
-	for _, p := range all[:min(most, len(all))] {
-		list = append(list, neighbour{number: p.number, centre: p.centre, slots: x.slots(p.number)})
+	from, to := x.span(centreItem)
+	for p := range x.byDistance(v, from, to, false) {
+		list = append(list, neighbour{number: p, centre: x.centreOfPartition(p), slots: x.slots(p)})
+		if len(list) == most {
+			break
+		}
 	}
 	return list
 }

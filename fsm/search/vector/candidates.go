@@ -2,6 +2,7 @@ package vector
 
 import (
 	"cmp"
+	"container/heap"
 	"math"
 	"math/bits"
 	"slices"
@@ -24,64 +25,82 @@ type Candidates struct {
 	// Limit is a distance within which k IDs are known to be. Add ignores what is beyond it.
 	Limit float64
 
-	counter Counter
-	k       int
-	list    []Candidate
-	nearer  map[uint64]bool // memory for Prune
+	counter   Counter
+	k         int
+	list      []Candidate
+	nearest   byHigh // at most k, with different IDs
+	isNearest map[uint64]bool
 }
 
 // NewCandidates takes a k of at least 1.
 func NewCandidates(counter Counter, k int) *Candidates {
-	return &Candidates{Limit: math.Inf(1), counter: counter, k: k, nearer: map[uint64]bool{}}
+	return &Candidates{Limit: math.Inf(1), counter: counter, k: k, isNearest: map[uint64]bool{}}
 }
 
 // Add may lower the Limit.
 func (c *Candidates) Add(candidate Candidate) {
-	const candidateBytes, leastRoom = 128, 64 // with its garbage, and its place in the map
+	const candidateBytes, leastRoom = 128, 64 // with its garbage, and its places in the heap and the map
 	if candidate.Low > c.Limit {
 		return
 	}
 	if len(c.list) == cap(c.list) {
-		c.Prune()
+		c.prune()
 		if room := max(len(c.list), leastRoom); len(c.list)+room > cap(c.list) {
 			c.counter.Allocate(room * candidateBytes)
 			c.list = slices.Grow(c.list, room)
 		}
 	}
 	c.list = append(c.list, candidate)
-}
-
-// Prune lowers the Limit as far as possible. It returns the rest by their upper bounds, and equal ones by ID.
-func (c *Candidates) Prune() []Candidate {
-	c.sortBy(func(c Candidate) float64 { return c.High })
-	clear(c.nearer)
-	for _, candidate := range c.list {
-		c.nearer[candidate.ID] = true
-		if len(c.nearer) == c.k {
-			c.Limit = candidate.High
-			break
-		}
+	if candidate.High >= c.Limit || c.isNearest[candidate.ID] {
+		return
 	}
-	c.list = slices.DeleteFunc(c.list, func(candidate Candidate) bool { return candidate.Low > c.Limit })
-	return c.list
+	c.counter.Count(2)
+	c.isNearest[candidate.ID] = true
+	if len(c.nearest) < c.k {
+		heap.Push(&c.nearest, candidate)
+	} else {
+		delete(c.isNearest, c.nearest[0].ID)
+		c.nearest[0] = candidate
+		heap.Fix(&c.nearest, 0)
+	}
+	if len(c.nearest) == c.k {
+		c.Limit = c.nearest[0].High
+	}
 }
 
-// ByLow returns each ID that is left once, by its least lower bound. No other call may follow.
+func (c *Candidates) prune() {
+	c.list = slices.DeleteFunc(c.list, func(candidate Candidate) bool { return candidate.Low > c.Limit })
+}
+
+// ByLow returns each ID that is left once, by its least lower bound, and equal ones by ID. No other call may follow.
 func (c *Candidates) ByLow() []Candidate {
-	c.Prune()
-	c.sortBy(func(c Candidate) float64 { return c.Low })
-	clear(c.nearer)
+	const comparisonsPerStep = 8
+	c.prune()
+	c.counter.Count(len(c.list) * bits.Len(uint(len(c.list))) / comparisonsPerStep)
+	slices.SortFunc(c.list, func(a, b Candidate) int {
+		if a.Low != b.Low {
+			return cmp.Compare(a.Low, b.Low)
+		}
+		return cmp.Compare(a.ID, b.ID)
+	})
+	isSeen := make(map[uint64]bool, len(c.list))
 	return slices.DeleteFunc(c.list, func(candidate Candidate) bool {
-		isRepeat := c.nearer[candidate.ID]
-		c.nearer[candidate.ID] = true
+		isRepeat := isSeen[candidate.ID]
+		isSeen[candidate.ID] = true
 		return isRepeat
 	})
 }
 
-func (c *Candidates) sortBy(bound func(Candidate) float64) {
-	const comparisonsPerStep = 8
-	c.counter.Count(len(c.list) * bits.Len(uint(len(c.list))) / comparisonsPerStep)
-	slices.SortFunc(c.list, func(a, b Candidate) int {
-		return cmp.Or(cmp.Compare(bound(a), bound(b)), cmp.Compare(a.ID, b.ID))
-	})
+// byHigh is a heap with the highest upper bound first.
+type byHigh []Candidate
+
+func (h byHigh) Len() int           { return len(h) }
+func (h byHigh) Less(i, j int) bool { return h[i].High > h[j].High }
+func (h byHigh) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *byHigh) Push(c any)        { *h = append(*h, c.(Candidate)) }
+
+func (h *byHigh) Pop() any {
+	last := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return last
 }

@@ -137,10 +137,12 @@ func TestDotEqualsItsPlainTwin(t *testing.T) {
 
 func checkBounds(t rapid.TB, s Space, query, blob []byte) {
 	q := s.NewQuery(query)
-	code := s.AppendCode([]byte("head"), blob)[4:]
-	low, high := q.Bounds(code)
-	if distance := q.Distance(blob); !(low <= distance && distance <= high) || len(code) != s.CodeBytes() {
-		t.Fatalf("in %v, the distance is %v, and %d bytes bound it by %v and %v", s, distance, len(code), low, high)
+	plain := s.AppendCode([]byte("head"), blob)[4:]
+	for _, code := range [][]byte{plain, s.AppendBestCode([]byte("head"), blob)[4:]} {
+		low, high := q.Bounds(code)
+		if distance := q.Distance(blob); !(low <= distance && distance <= high) || len(plain) != s.CodeBytes() {
+			t.Fatalf("in %v, the distance is %v, and %d bytes bound it by %v and %v", s, distance, len(code), low, high)
+		}
 	}
 }
 
@@ -159,6 +161,8 @@ func oddElements(random *rand.Rand, n int) []float64 {
 			elements[i] = scale * 0.1
 		case shape == 2 && random.IntN(n) == 0:
 			elements[i] = oddNumbers[random.IntN(len(oddNumbers))]
+		case shape == 3 && i == 0:
+			elements[i] = scale * 48
 		default:
 			elements[i] = scale * random.NormFloat64()
 		}
@@ -246,9 +250,9 @@ func cloud(s Space, vectors, centers int, noise float64) (blobs [][]byte) {
 // The first blobs are the queries.
 func exactDistancesFor10(s Space, blobs [][]byte) int {
 	const queries = 5
-	var codes []byte
+	var codes [][]byte
 	for _, blob := range blobs[queries:] {
-		codes = s.AppendCode(codes, blob)
+		codes = append(codes, s.AppendBestCode(nil, blob))
 	}
 	total := 0
 	for _, query := range blobs[:queries] {
@@ -258,7 +262,7 @@ func exactDistancesFor10(s Space, blobs [][]byte) int {
 			distances = append(distances, q.Distance(blob))
 		}
 		slices.Sort(distances)
-		for code := range slices.Chunk(codes, s.CodeBytes()) {
+		for _, code := range codes {
 			if low, _ := q.Bounds(code); low <= distances[9] {
 				total++
 			}
@@ -269,7 +273,11 @@ func exactDistancesFor10(s Space, blobs [][]byte) int {
 
 func TestBoundsAreTight(t *testing.T) {
 	s := Space{Type: Float32, Dimensions: 768}
-	for name, blobs := range map[string][][]byte{"random": cloud(s, 3000, 1, 1000), "clustered": cloud(s, 3000, 5, 0.5)} {
+	all := map[string][][]byte{"random": cloud(s, 3000, 1, 1000), "clustered": cloud(s, 3000, 5, 0.5)}
+	for _, blob := range cloud(s, 3000, 1, 1000) {
+		all["lopsided"] = append(all["lopsided"], append(blobOf(s, 48_000), blob[4:]...))
+	}
+	for name, blobs := range all {
 		for _, s.Metric = range metrics {
 			if n := exactDistancesFor10(s, blobs); n > 50 {
 				t.Errorf("a search among %s vectors by %v reads %d of them, want at most 50", name, s.Metric, n)
@@ -282,6 +290,7 @@ func BenchmarkVectorsOf768(b *testing.B) {
 	s := Space{Float32, Cosine, 768}
 	blobs := cloud(s, 2, 1, 1)
 	q, code := s.NewQuery(blobs[0]), s.AppendCode(nil, blobs[1])
+	q.Bounds(code) // it rounds the query
 	b.Run("Bounds", func(b *testing.B) {
 		for b.Loop() {
 			q.Bounds(code)
