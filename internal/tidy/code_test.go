@@ -42,7 +42,8 @@ var layers = strings.Fields(`
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
 	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/murmur
 	fsm/datatype fsm/document fsm/types/*
-	fsm/search/text fsm/search/expr fsm/search/vector fsm/search/schema fsm/search/query fsm/search/index fsm/search
+	fsm/search/text fsm/search/expr fsm/search/vector fsm/search/shape
+	fsm/search/schema fsm/search/query fsm/search/index fsm/search
 	fsm/registry fsm
 
 	replica/memory replica/changes replica/valuefile replica/cold replica/peer
@@ -111,7 +112,8 @@ var pure = strings.Fields(`
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
 	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/murmur
 	fsm/datatype fsm/document fsm/types/*
-	fsm/search/text fsm/search/expr fsm/search/vector fsm/search/schema fsm/search/query fsm/search/index fsm/search
+	fsm/search/text fsm/search/expr fsm/search/vector fsm/search/shape
+	fsm/search/schema fsm/search/query fsm/search/index fsm/search
 	fsm/registry fsm
 	replica/batch replica/applier replica/machine`)
 
