@@ -5,6 +5,7 @@ import (
 
 	"redoubt/fsm/search/index"
 	"redoubt/fsm/search/schema"
+	"redoubt/fsm/search/text"
 	"redoubt/resp"
 )
 
@@ -15,11 +16,15 @@ func create(c Call) {
 	c.RefuseIf(isTaken(c, c.Args()[1]), "Index already exists")
 	d := schema.Parse(c, c.Args()[1:])
 	checkRights(c, d)
+	if c.Indexes().Level >= schema.ExtendedLevel {
+		d.WordRule = text.UnicodeRule
+	}
 	redefine(c, d, 0)
 }
 
 // redefine stores a definition with new fields.
 func redefine(c Call, d *schema.Definition, firstNewField int) {
+	c.RefuseIf(d.HasExtendedArgs() && c.Indexes().Level < schema.ExtendedLevel, resp.ErrLevel)
 	d.CheckArgs(c)
 	c.Indexes().Define(d)
 	if !d.SkipsScan {

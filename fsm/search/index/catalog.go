@@ -13,6 +13,7 @@ import (
 
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/search/schema"
+	"redoubt/fsm/search/text"
 	"redoubt/internal/wire"
 )
 
@@ -200,8 +201,21 @@ func (c *Catalog) orNil() *Catalog {
 	return c
 }
 
-func encodeDefinition(d *schema.Definition) []byte {
-	b := binary.AppendUvarint(nil, uint64(len(d.Aliases)))
+// extendedMark begins a definition of schema.ExtendedLevel that has a newer rule of words, or synonyms. The rule, the
+// number of synonyms, and the word and the group of each follow. Then comes the form of all levels, which begins with
+// the number of aliases. No index has so many.
+const extendedMark = 1 << 32
+
+func encodeDefinition(d *schema.Definition) (b []byte) {
+	if d.WordRule != text.ASCIIRule || len(d.Synonyms) > 0 {
+		for _, n := range []uint64{extendedMark, uint64(d.WordRule), uint64(len(d.Synonyms))} {
+			b = binary.AppendUvarint(b, n)
+		}
+		for _, s := range d.Synonyms {
+			b = wire.AppendSized(wire.AppendSized(b, s.Word), s.Group)
+		}
+	}
+	b = binary.AppendUvarint(b, uint64(len(d.Aliases)))
 	for _, word := range slices.Concat(d.Aliases, d.Args()) {
 		b = wire.AppendSized(b, word)
 	}
@@ -210,17 +224,27 @@ func encodeDefinition(d *schema.Definition) []byte {
 
 func decodeDefinition(b []byte) (d *schema.Definition, err error) {
 	in := wire.Decoder{Rest: b}
+	var rule uint64
+	var synonyms []schema.Synonym
 	aliases := in.Uvarint()
+	if aliases == extendedMark {
+		rule = in.Uvarint()
+		for left := in.Uvarint(); left > 0 && !in.Failed; left-- {
+			synonyms = append(synonyms, schema.Synonym{Word: string(in.Sized()), Group: string(in.Sized())})
+		}
+		aliases = in.Uvarint()
+	}
 	var words [][]byte
 	for len(in.Rest) > 0 && !in.Failed {
 		words = append(words, in.Sized())
 	}
-	if in.Failed || aliases > uint64(len(words)) {
+	if in.Failed || aliases > uint64(len(words)) || rule > uint64(text.UnicodeRule) {
 		return nil, errDamaged
 	}
 	if err := schema.Try(func(c schema.Context) { d = schema.Parse(c, words[aliases:]) }); err != nil {
 		return nil, fmt.Errorf("%w: %w", errDamaged, err)
 	}
+	d.WordRule, d.Synonyms = text.Rule(rule), synonyms
 	for _, alias := range words[:aliases] {
 		d.Aliases = append(d.Aliases, string(alias))
 	}

@@ -17,6 +17,7 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/search/expr"
 	"redoubt/fsm/search/schema"
+	"redoubt/fsm/search/shape"
 	"redoubt/fsm/search/text"
 	"redoubt/internal/wire"
 )
@@ -27,6 +28,7 @@ import (
 // The traits are the language, and the score if the index has a SCORE_FIELD. A column is a list of parts too:
 //
 //	TEXT, TAG     each value as the document has it
+//	GEOSHAPE      the same; that text is also its term
 //	NUMERIC, GEO  each value as a term, see numberTerm
 //	VECTOR        a hash of each vector
 type Row []byte
@@ -155,7 +157,7 @@ func (v *version) addVector(x *Index, f *schema.Field, blob []byte) []byte {
 
 func (x *Index) traits(d *Document) []byte {
 	language, ok := text.LanguageNamed(d.Value(x.LanguageField).Text)
-	if !ok {
+	if !ok || language == text.Chinese && x.WordRule == text.ASCIIRule { // nodes of 0.4.0 do not know its number
 		language = x.Language
 	}
 	traits := []byte{byte(language)}
@@ -199,6 +201,10 @@ func (x *Index) visitText(f *schema.Field, value []byte, visit func(value []byte
 			return errors.New("Invalid geo string")
 		}
 		value = numberTerm(point.Score())
+	case schema.Shape:
+		if _, err := shape.ParseValid(x, value, f.IsFlat); err != nil {
+			return fmt.Errorf("Error indexing geoshape: %w", err)
+		}
 	case schema.Embedding:
 		if want := f.Vector.BlobBytes(); len(value) != want {
 			return fmt.Errorf("Could not add vector with blob size %d (expected size %d)", len(value), want)
@@ -299,7 +305,7 @@ func (x *Index) termsOfValue(f *schema.Field, value []byte) iter.Seq[[]byte] {
 		case f.Type == schema.Tag:
 			x.eachTag(f, value, yield)
 		case f.Type == schema.Text && len(value) > 0:
-			for word := range text.Words(value) {
+			for word := range x.WordRule.Words(value) {
 				if !x.IsStopWord(word) && !yield(word) {
 					return
 				}
@@ -358,6 +364,10 @@ func (x *Index) distinctTerms(f *schema.Field, column []byte) (list []counted) {
 			list = x.compact(f, list)
 			x.Allocate(countedBytes * (2*len(list) + 4))
 			list = append(make([]counted, 0, 2*len(list)+4), list...)
+		}
+		if len(term) > cap(termBytes)-len(termBytes) { // pairs have each character twice
+			x.Allocate(max(len(term), len(column)))
+			termBytes = make([]byte, 0, max(len(term), len(column)))
 		}
 		termBytes = append(termBytes, term...)
 		c := counted{termBytes[len(termBytes)-len(term):], 1}

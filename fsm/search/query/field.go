@@ -9,35 +9,29 @@ import (
 
 	"redoubt/fsm/geo"
 	"redoubt/fsm/search/schema"
+	"redoubt/fsm/search/shape"
 	"redoubt/fsm/search/text"
 )
 
 // This file has the parts of a query that begin with a field.
 
-// fieldName is the name of a field with its position in the query.
-type fieldName struct {
-	name string
-	at   int
-}
-
-// fieldName reads the name after an @.
-func (p *parser) fieldName() fieldName {
-	at := p.at - len("@")
-	return fieldName{string(p.name()), at}
-}
-
-// field returns the field with a name. If there is none of that type, dialect 1 returns nil and the others refuse.
-func (p *parser) field(n fieldName, t schema.Type) *schema.Field {
+// field returns the field that a token names. If there is none of that type, dialect 1 returns nil and the others
+// refuse.
+func (p *parser) field(name token, t schema.Type) *schema.Field {
 	p.Count(len(p.definition.Fields) / 8)
-	f := p.definition.FieldNamed(n.name)
+	plain := unescaped(name.text)
+	f := p.definition.FieldNamed(string(plain))
 	switch {
 	case f != nil && (f.Type == t || t == ""):
 		return f
-	case p.Dialect == 1:
+	case p.isDialect1:
+		if f == nil && t != schema.Text && p.unknown == nil {
+			p.unknown = new(name)
+		}
 	case f == nil:
-		p.Refuse(fmt.Sprintf("Unknown field at offset %d near %s", n.at, schema.Quoted(n.name)))
+		p.Refuse(fmt.Sprintf("Unknown field at offset %d near %s", name.at, schema.Quoted(plain)))
 	default:
-		p.Refuse(fmt.Sprintf("Expected a %s field at offset %d near %s", t, n.at, schema.Quoted(n.name)))
+		p.Refuse(fmt.Sprintf("Expected a %s field at offset %d near %s", t, name.at, schema.Quoted(plain)))
 	}
 	return nil
 }
@@ -47,134 +41,146 @@ func (p *parser) inField(n *Node, f *schema.Field) *Node {
 	if f == nil {
 		return p.nothing()
 	}
-	n.Fields = []*schema.Field{f}
+	if !n.isNothing() {
+		n.Fields = []*schema.Field{f}
+	}
 	return n
 }
 
-// fieldOperand reads what follows an @.
 func (p *parser) fieldOperand() *Node {
-	names := []fieldName{p.fieldName()}
-	for p.takeAdjacent("|") {
-		names = append(names, p.fieldName())
-	}
+	names := []token{p.read()}
 	if n := p.comparison(names[0]); n != nil {
 		return n
 	}
-	p.expect(":")
-	p.skipSpaces()
+	for p.take('|') {
+		names = append(names, p.expect(wordToken, numberToken))
+	}
+	p.expect(':')
 	switch {
-	case len(names) > 1:
-	case p.Dialect > 1 && p.has("''"): // the empty text; take would skip the quotes as separators
-	case p.take("{"):
-		return p.tags(p.field(names[0], schema.Tag))
-	case p.take("["):
+	case len(names) > 1 || !p.next.isOneOf('{', '['):
+		return p.words(names)
+	case p.take('['):
 		n := p.brackets(names[0])
-		p.expect("]")
+		p.expect(']')
 		return n
 	}
-	return p.words(names)
+	return p.tags(p.field(names[0], schema.Tag))
 }
 
 // words reads an operand whose words are searched only in some fields.
-func (p *parser) words(names []fieldName) *Node {
-	outer := p.textFields
-	defer func() { p.textFields = outer }()
-	p.textFields = nil
+func (p *parser) words(names []token) (n *Node) {
+	outer, wasInField := p.textFields, p.isInField
+	p.textFields, p.isInField = []*schema.Field{}, true
 	for _, name := range names {
 		if f := p.field(name, schema.Text); slices.Contains(outer, f) && !slices.Contains(p.textFields, f) {
 			p.textFields = append(p.textFields, f)
 		}
 	}
-	if p.Dialect == 1 {
-		return p.unionOfOperands()
+	if p.isDialect1 {
+		n = p.unionOfOperands()
+	} else {
+		n = p.withTail(p.plainOperand())
 	}
-	if p.takeAdjacent("''") {
-		return p.term(nil, false)
+	if n != nil && n.scope == nil {
+		n.scope = p.textFields
 	}
-	return p.operand()
+	p.textFields, p.isInField = outer, wasInField
+	return n
 }
 
 func (p *parser) missing() *Node {
-	p.expect("ismissing(")
-	p.expect("@")
-	f := p.field(p.fieldName(), "")
-	p.expect(")")
+	p.read()
+	p.expect('(')
+	name := p.expect(fieldToken)
+	f := p.field(name, "")
+	p.expect(')')
 	if !f.Has(schema.IndexMissing) {
-		p.Refuse("'ismissing' requires defining the field with 'INDEXMISSING'")
+		p.failAt(name.at, "'ismissing' requires defining the field with 'INDEXMISSING'")
 	}
-	return p.inField(p.node(Missing), f)
+	return p.labelled(p.inField(p.node(Missing), f), "ISMISSING{%s}", f.Name)
 }
 
 // Tags.
 
-// tags reads the rest of {a | b}.
+// tags reads {a | b}.
 func (p *parser) tags(f *schema.Field) *Node {
-	n := p.union(func() *Node {
-		n := p.tag()
-		if f != nil && !f.Has(schema.CaseSensitive) {
-			n.Text = text.AppendLower(nil, n.Text)
-		}
-		if f != nil && len(n.Text) == 0 {
-			p.checkEmpty([]*schema.Field{f})
-		}
-		return p.inField(n, f)
-	})
-	p.expect("}")
-	return n
+	p.read()
+	tags := []*Node{p.tag(f)}
+	for p.tagToken('|', '}').kind == '|' {
+		tags = append(tags, p.tag(f))
+	}
+	if p.isDialect1 && p.next.kind == '|' && p.afterNext().isOneOf(wordToken, numberToken, affixToken) {
+		p.fail() // Redis takes that word for one more tag
+	}
+	switch {
+	case f == nil:
+		return p.nothing()
+	case len(tags) == 1 && !p.explains:
+		return tags[0]
+	}
+	return p.labelled(p.node(Or, tags...), "TAG:@%s", f.Name)
 }
 
-// tag takes all signs for a part of the tag, except its borders. Redis wants an escape before each of them.
-func (p *parser) tag() *Node {
+// tagToken reads a token between braces. It refuses a sign without an escape, which Redis takes for a space.
+func (p *parser) tagToken(kinds ...kind) token {
+	if sign := bytes.TrimLeft(p.next.gap, spaces); len(sign) > 0 {
+		p.failAt(p.next.at-len(sign), fmt.Sprintf("Syntax error: %q in a tag needs an escape", sign[0]))
+	}
+	return p.expect(kinds...)
+}
+
+func (p *parser) tag(f *schema.Field) *Node {
+	t := p.tagToken(wordToken, numberToken, quotedToken, paramToken, affixToken, wildcardToken)
 	n := p.node(Term)
-	p.skipSpaces()
-	switch {
-	case p.Dialect > 1 && p.takeAdjacent("w'"):
-		n.Op, n.Text = Wildcard, p.wildcard()
-	case p.takeAdjacent(`"`):
-		n.Text = unescaped(p.quoted(`"`))
-	case p.takeAdjacent("''"):
+	switch value := p.value(t); t.kind {
+	case wildcardToken:
+		n.Op, n.Text = Wildcard, value
+		p.labelled(n, "WILDCARD{%s}", value)
+	case affixToken:
+		n.Text = unescaped(value)
 	default:
-		isSuffix := p.takeAdjacent("*")
-		literal := p.until("{}|*")
-		isPrefix := p.takeAdjacent("*")
-		if !isPrefix {
-			literal = withoutLastSpaces(literal)
-		}
-		if len(literal) == 0 {
+		n.Text = slices.Clip(unescaped(value))
+		p.joinWords(p.labelled(n, "%s", value), t)
+	}
+	if f != nil && !f.Has(schema.CaseSensitive) {
+		n.Text = text.AppendLower(nil, n.Text)
+	}
+	if t.kind == affixToken {
+		n = p.withStars(n, t.isPrefix, t.isSuffix)
+	} else if f != nil && len(n.Text) == 0 {
+		p.checkEmpty([]*schema.Field{f})
+	}
+	return p.inField(n, f)
+}
+
+// joinWords reads the rest of a tag of several words. One space stands between them.
+func (p *parser) joinWords(n *Node, first token) {
+	for p.next.isOneOf(wordToken, numberToken, quotedToken, paramToken) {
+		// Redis would look for a space in v1.2, and leaves out stop words or refuses them.
+		if len(p.next.gap) == 0 || p.isDialect1 && (p.isStopWord(first) || p.isStopWord(p.next)) {
 			p.fail()
 		}
-		n.Text = unescaped(literal)
-		if literal[0] == '$' {
-			n.Text = p.resolved(literal)
+		word := unescaped(p.value(p.tagToken(p.next.kind)))
+		if p.explains {
+			if n.Op == Term {
+				n.Op, n.label, n.Children = And, "", []*Node{p.labelled(p.node(Term), "%s", n.Text)}
+			}
+			n.Children = append(n.Children, p.labelled(p.node(Term), "%s", word))
 		}
-		if isPrefix || isSuffix {
-			n.Op, n.Text = affix(n.Text, isPrefix, isSuffix)
-		}
+		n.Text = append(append(n.Text, ' '), word...)
 	}
-	return n
-}
-
-// withoutLastSpaces keeps a space that has an escape.
-func withoutLastSpaces(escaped []byte) []byte {
-	trimmed := bytes.TrimRight(escaped, " \t\r\n")
-	backslashes := len(trimmed) - len(bytes.TrimRight(trimmed, `\`))
-	return escaped[:min(len(trimmed)+backslashes%2, len(escaped))]
 }
 
 // Numbers and places.
 
-// comparison reads the rest of @field>=5. It returns nil if no comparison follows.
-func (p *parser) comparison(name fieldName) *Node {
-	p.skipSpaces()
-	operators := []string{"==", "!=", ">=", "<=", ">", "<"}
-	i := slices.IndexFunc(operators, p.takeAdjacent)
-	if i < 0 {
+// comparison reads the rest of @field>=5. It returns nil if no comparison follows. The signs of its operator begin no
+// token.
+func (p *parser) comparison(name token) *Node {
+	operator := string(bytes.Trim(bytes.TrimSuffix(p.next.gap, []byte("+")), spaces))
+	if p.isDialect1 || !slices.Contains([]string{"==", "!=", ">=", "<=", ">", "<"}, operator) {
 		return nil
 	}
-	if p.Dialect == 1 {
-		p.fail()
-	}
-	operator, value := operators[i], p.number(p.value())
+	value := p.number()
 	low, high := bound{value, operator == ">"}, bound{value, operator == "<"}
 	switch operator[0] {
 	case '>':
@@ -182,7 +188,7 @@ func (p *parser) comparison(name fieldName) *Node {
 	case '<':
 		low = bound{value: math.Inf(-1)}
 	}
-	n := p.inField(p.between(low, high), p.field(name, schema.Numeric))
+	n := p.between(p.field(name, schema.Numeric), low, high)
 	if operator == "!=" {
 		return p.node(Not, n)
 	}
@@ -190,32 +196,29 @@ func (p *parser) comparison(name fieldName) *Node {
 }
 
 // brackets reads what stands between [ and ].
-func (p *parser) brackets(name fieldName) *Node {
-	const areaValues = 4
-	if p.Dialect > 1 && p.keyword("VECTOR_RANGE") {
-		return p.vectorRange(p.field(name, schema.Embedding))
-	}
-	if p.Dialect > 1 && slices.ContainsFunc([]string{"WITHIN", "CONTAINS", "INTERSECTS", "DISJOINT"}, p.keyword) {
-		p.Refuse(schema.Unsupported("GEOSHAPE"))
-	}
-	var values [][]byte
-	for len(values) < areaValues && !p.has("]") {
-		value := p.value()
-		if string(value) == "(" {
-			value = append([]byte("("), p.value()...)
-		}
-		values = append(values, value)
-		p.skipSpaces()
-	}
+func (p *parser) brackets(name token) *Node {
 	switch {
-	case len(values) == areaValues:
-		return p.inField(p.radius(values), p.field(name, schema.Geo))
-	case len(values) == 2 || len(values) == 1 && p.Dialect > 1:
-		n := p.between(p.bound(values[0]), p.bound(values[len(values)-1]))
-		return p.inField(n, p.field(name, schema.Numeric))
+	case p.isDialect1 || p.next.kind != wordToken:
+	case p.next.isKeyword("VECTOR_RANGE"):
+		return p.vectorRange(p.field(name, schema.Embedding))
+	default:
+		return p.shape(name)
 	}
-	p.fail()
-	return nil
+	low := p.bound()
+	high := low
+	if p.next.kind != ']' || p.isDialect1 || low.isOpen {
+		high = p.bound()
+	}
+	if p.next.kind != ']' && !low.isOpen && !high.isOpen {
+		distance, unit := p.number(), p.value(p.literal())
+		return p.radius(p.field(name, schema.Geo), low.value, high.value, distance, unit)
+	}
+	f := p.field(name, schema.Numeric)
+	if f != nil && low.value > high.value && p.next.kind == ']' {
+		p.Refuse(fmt.Sprintf("Invalid numeric range (min > max): @%s:[%s %s]",
+			schema.Quoted(f.Name), decimal(low.value), decimal(high.value)))
+	}
+	return p.between(f, low, high)
 }
 
 // bound is one end of a range.
@@ -224,137 +227,118 @@ type bound struct {
 	isOpen bool
 }
 
-func (p *parser) bound(value []byte) bound {
-	value, isOpen := bytes.CutPrefix(value, []byte("("))
-	return bound{p.number(value), isOpen}
+func (p *parser) bound() bound {
+	isOpen := p.take('(')
+	return bound{p.number(), isOpen}
 }
 
-func (p *parser) number(value []byte) float64 {
+func (p *parser) number() float64 {
 	sign := 1.0
-	if bytes.HasPrefix(value, []byte("-$")) {
-		sign, value = -1, value[1:]
+	for p.take('-') {
+		sign = -sign
 	}
-	resolved := p.resolved(bytes.TrimPrefix(value, []byte("+")))
-	f, ok := schema.ParseNumber(p, resolved)
+	t := p.expect(numberToken, paramToken)
+	value := p.value(t)
+	f, ok := schema.ParseNumber(p, value)
 	if !ok {
-		p.Refuse("Syntax error: Invalid numeric value (" + schema.Quoted(resolved) + ")")
+		p.failNumber(t, value)
 	}
 	return sign * f
 }
 
-func (p *parser) between(low, high bound) *Node {
-	n := p.node(Range)
-	n.Min, n.Max = low.value, high.value
-	if low.isOpen {
-		n.Min = math.Nextafter(n.Min, math.Inf(1))
+func (p *parser) failNumber(t token, value []byte) {
+	if !t.isParam {
+		p.failAt(t.at, "Syntax error")
 	}
-	if high.isOpen {
-		n.Max = math.Nextafter(n.Max, math.Inf(-1))
-	}
-	if n.Min > n.Max || (low.isOpen || high.isOpen) && low.value == high.value {
-		return p.nothing()
-	}
-	return n
+	p.Refuse("Invalid numeric value (" + schema.Quoted(value) + ") for parameter `" + schema.Quoted(t.text) + "`")
 }
 
-// radius takes a longitude, a latitude, a distance and its unit.
-func (p *parser) radius(values [][]byte) *Node {
+func (p *parser) between(f *schema.Field, low, high bound) *Node {
+	n := p.node(Range)
+	n.Min, n.Max = low.value, high.value
+	lowSign, highSign := "<=", "<="
+	if low.isOpen {
+		n.Min, lowSign = math.Nextafter(n.Min, math.Inf(1)), "<"
+	}
+	if high.isOpen {
+		n.Max, highSign = math.Nextafter(n.Max, math.Inf(-1)), "<"
+	}
+	if n.Min > n.Max || (low.isOpen || high.isOpen) && low.value == high.value {
+		n = p.nothing()
+	}
+	if p.explains && f != nil {
+		p.labelled(n, "NUMERIC {%s %s @%s %s %s}", decimal(low.value), lowSign, f.Name, highSign, decimal(high.value))
+	}
+	return p.inField(n, f)
+}
+
+func (p *parser) radius(f *schema.Field, lon, lat, distance float64, unitName []byte) *Node {
 	n := p.node(Radius)
-	n.Area.Center = geo.Point{Lon: p.number(values[0]), Lat: p.number(values[1])}
+	n.Area.Center = geo.Point{Lon: lon, Lat: lat}
 	if !n.Area.Center.OnMap() {
 		p.Refuse("Invalid GeoFilter lat/lon")
 	}
-	distance := p.number(values[2])
 	if distance <= 0 {
 		p.Refuse("Invalid GeoFilter radius")
 	}
-	unit := strings.ToLower(schema.Quoted(p.resolved(values[3])))
+	unit := strings.ToLower(schema.Quoted(unitName))
 	n.Area.Radius = distance * map[string]float64{"m": 1, "km": 1000, "ft": 0.3048, "mi": 1609.34}[unit]
 	if !(n.Area.Radius > 0) {
 		p.Refuse("Invalid GeoFilter unit")
 	}
-	return n
+	if f != nil {
+		p.labelled(n, "GEO %s:{%f,%f --> %f %s}", f.Name, lon, lat, distance, unit)
+	}
+	return p.inField(n, f)
+}
+
+// shape reads WITHIN $shape and the like.
+func (p *parser) shape(name token) *Node {
+	relation, wkt := shape.RelationNamed(p.read().text), p.expect(paramToken)
+	if relation == 0 {
+		p.failAt(wkt.at, "Syntax error: Expecting a geoshape predicate")
+	}
+	f := p.field(name, schema.Shape)
+	s, err := shape.ParseValid(p, p.value(wkt), f.IsFlat)
+	if err != nil {
+		p.Refuse("Error querying geoshape index: " + err.Error())
+	}
+	n := p.inField(p.node(Shape), f)
+	n.Shape = &shape.Query{Relation: relation, Shape: s}
+	return p.labelled(n, "GEOSHAPE{%d %s}", relation, p.value(wkt))
 }
 
 // ParseFilter reads the rest of the option FILTER of FT.SEARCH: a field and a range.
 func ParseFilter(a *schema.Args, d *schema.Definition) *Node {
-	p := &parser{scanner: scanner{Context: a}, Options: &Options{Dialect: 1}, definition: d}
-	f := p.field(fieldName{name: a.String("FILTER")}, schema.Numeric)
-	low := p.bound(a.Next("FILTER"))
-	high := p.bound(a.Next("FILTER"))
-	return p.inField(p.between(low, high), f)
+	p, f := filterParser(a, d, "FILTER", schema.Numeric)
+	var bounds [2]bound
+	for i := range bounds {
+		value, isOpen := bytes.CutPrefix(a.Next("FILTER"), []byte("("))
+		bounds[i] = bound{filterNumber(a, value), isOpen}
+	}
+	return p.between(f, bounds[0], bounds[1])
 }
 
 // ParseGeoFilter reads the rest of the option GEOFILTER: a field and an area.
 func ParseGeoFilter(a *schema.Args, d *schema.Definition) *Node {
-	p := &parser{scanner: scanner{Context: a}, Options: &Options{Dialect: 1}, definition: d}
-	f := p.field(fieldName{name: a.String("GEOFILTER")}, schema.Geo)
-	values := make([][]byte, 4)
-	for i := range values {
-		values[i] = a.Next("GEOFILTER")
+	p, f := filterParser(a, d, "GEOFILTER", schema.Geo)
+	var numbers [3]float64
+	for i := range numbers {
+		numbers[i] = filterNumber(a, a.Next("GEOFILTER"))
 	}
-	return p.inField(p.radius(values), f)
+	return p.radius(f, numbers[0], numbers[1], numbers[2], a.Next("GEOFILTER"))
 }
 
-// Vectors.
-
-func (p *parser) vectorRange(f *schema.Field) *Node {
-	radius := p.number(p.value())
-	if radius < 0 {
-		p.Refuse("Error parsing vector similarity query: negative radius given in a range query")
-	}
-	n := p.vector(f)
-	n.Max = radius
-	return n
+// filterParser reads the field of an option. It is nil if the index has none of that type.
+func filterParser(a *schema.Args, d *schema.Definition, of string, t schema.Type) (*parser, *schema.Field) {
+	p := &parser{scanner: scanner{Context: a, isDialect1: true}, definition: d}
+	return p, p.field(token{text: a.Next(of)}, t)
 }
 
-// vector reads the parameter with a vector.
-func (p *parser) vector(f *schema.Field) *Node {
-	p.expect("$")
-	n := p.inField(p.node(VectorRange), f)
-	n.Text, n.Max = p.param(p.name()), math.Inf(1)
-	if want := f.Vector.BlobBytes(); len(n.Text) != want {
-		p.Refuse(fmt.Sprintf("Error parsing vector similarity query: "+
-			"query vector blob size (%d) does not match index's expected size (%d).", len(n.Text), want))
+func filterNumber(a *schema.Args, value []byte) float64 {
+	f, ok := schema.ParseNumber(a, value)
+	if !ok {
+		a.Refuse("Syntax error: Invalid numeric value (" + schema.Quoted(value) + ")")
 	}
-	return n
-}
-
-// nearest reads the KNN clause after its arrow.
-func (p *parser) nearest() {
-	p.expect("[")
-	if !p.keyword("KNN") {
-		p.fail()
-	}
-	k := schema.Args{Context: p.Context, Rest: [][]byte{p.resolved(p.value())}}
-	p.query.K = k.Int("KNN", 0, math.MaxInt)
-	p.expect("@")
-	f := p.field(p.fieldName(), schema.Embedding)
-	n := p.vector(f)
-	for p.peek() != ']' {
-		name := p.name()
-		p.attribute(n, name, p.resolved(p.value()))
-	}
-	p.expect("]")
-	if p.takeAttributes() {
-		p.attributes(n)
-	}
-	if n.DistanceName == "" {
-		p.yieldDistance(n, "__"+f.Name+"_score")
-	}
-	p.query.Nearest = n
-}
-
-func (p *parser) yieldDistance(n *Node, name string) {
-	p.Count(len(p.query.Distances) + len(p.definition.Fields)/8)
-	switch {
-	case n.DistanceName != "":
-		p.Refuse("Distance field was specified twice for vector query: " + schema.Quoted(name))
-	case p.definition.FieldNamed(name) != nil:
-		p.Refuse("Property `" + schema.Quoted(name) + "` already exists in schema")
-	case slices.ContainsFunc(p.query.Distances, func(other *Node) bool { return other.DistanceName == name }):
-		p.Refuse("Property `" + schema.Quoted(name) + "` specified more than once")
-	}
-	n.DistanceName = name
-	p.query.Distances = append(p.query.Distances, n)
+	return f
 }

@@ -3,6 +3,7 @@ package query
 import (
 	"redoubt/fsm/geo"
 	"redoubt/fsm/search/schema"
+	"redoubt/fsm/search/shape"
 	"redoubt/fsm/search/text"
 )
 
@@ -48,6 +49,8 @@ const (
 	Missing
 	// Keys finds the documents with one of Keys.
 	Keys
+	// Shape finds the shapes that Shape asks for.
+	Shape
 )
 
 // AnySlop lets the words of And have any distance.
@@ -68,11 +71,17 @@ type Node struct {
 	Min, Max  float64
 	Area      geo.Area
 	Keys      [][]byte
+	Shape     *shape.Query
 
 	// Of a node with a vector.
 	DistanceName string
 	EFRuntime    int     // 0: that of the field
 	Epsilon      float64 // 0: that of the field
+	options      []option
+
+	isExact bool            // it is a phrase, whose slop and order nothing changes
+	scope   []*schema.Field // the fields that the query names before it, or nil
+	label   string          // see parser.labelled
 }
 
 // Options are those of the command that change the meaning of a query.

@@ -21,7 +21,7 @@ type Definition struct {
 	Filter      *expr.Expression // nil: all documents with a prefix are covered
 	filterBytes int              // the memory of Filter
 
-	WordRule text.Rule
+	WordRule text.Rule // FT.CREATE chooses it by the command level
 	Language text.Language
 	Score    float64
 	// A document may name its own language and score, and may have a payload. The zero Source means that it cannot.
@@ -34,7 +34,16 @@ type Definition struct {
 	// SkipsScan means that the keys which exist already stay out until their next change. It is not stored.
 	SkipsScan bool
 
-	Fields []*Field
+	Fields   []*Field
+	Synonyms []Synonym // sorted by word and group
+}
+
+// ExtendedLevel is the command level from which a definition may have text.UnicodeRule, Chinese, shapes and synonyms.
+const ExtendedLevel = 7
+
+// HasExtendedArgs reports whether a node below ExtendedLevel cannot read Args.
+func (d *Definition) HasExtendedArgs() bool {
+	return d.Language == text.Chinese || slices.ContainsFunc(d.Fields, func(f *Field) bool { return f.Type == Shape })
 }
 
 // Source says where a document has a value.
@@ -54,6 +63,7 @@ type Field struct {
 
 	Weight    float64 // of Text
 	Separator string  // of Tag: one byte, or empty
+	IsFlat    bool    // of Shape: it has x and y, and not a longitude and a latitude
 	Vector    Vector
 }
 
@@ -67,6 +77,7 @@ const (
 	Numeric   Type = "NUMERIC"
 	Geo       Type = "GEO"
 	Embedding Type = "VECTOR"
+	Shape     Type = "GEOSHAPE"
 )
 
 // Flags are the options of a field that have no value.
@@ -103,6 +114,14 @@ func (f *Field) Has(flags Flags) bool { return f.Flags&flags != 0 }
 
 // SortsInLowerCase reports whether the order of SORTBY ignores case.
 func (f *Field) SortsInLowerCase() bool { return f.Flags&(Sortable|Unnormalized) == Sortable }
+
+// Coordinates returns FLAT or SPHERICAL.
+func (f *Field) Coordinates() string {
+	if f.IsFlat {
+		return "FLAT"
+	}
+	return "SPHERICAL"
+}
 
 // Vector describes a field of the type Embedding.
 type Vector struct {
@@ -146,8 +165,14 @@ func (d *Definition) Covers(key []byte) bool {
 	})
 }
 
-// IsStopWord reports whether a word in lower case is left out of the index.
+// IsStopWord reports whether a word in lower case is left out of the index. A pair of characters never is, because it
+// may belong to other words.
 func (d *Definition) IsStopWord(word []byte) bool {
+	return d.ListsStopWord(word) && d.WordRule.PairedCharacters(word) == 0
+}
+
+// ListsStopWord reports whether StopWords has a word.
+func (d *Definition) ListsStopWord(word []byte) bool {
 	_, found := slices.BinarySearchFunc(d.StopWords, word, func(stopWord string, word []byte) int {
 		switch {
 		case stopWord < string(word): // a comparison makes no copy
@@ -171,16 +196,20 @@ func (d *Definition) MemoryBytes() int {
 	return bytes
 }
 
-// ArgumentBytes estimates the memory of Args and of the aliases.
+// ArgumentBytes estimates the memory of Args, the aliases and the synonyms.
 func (d *Definition) ArgumentBytes() (bytes int) {
 	const argumentBytes = 48
 	for _, arg := range slices.Concat(d.Args(), d.Aliases) {
 		bytes += argumentBytes + len(arg)
 	}
+	for _, s := range d.Synonyms {
+		bytes += synonymBytes + len(s.Word) + len(s.Group)
+	}
 	return bytes
 }
 
-// Args returns the arguments of an FT.CREATE for the definition, from the name on. They lack the aliases.
+// Args returns the arguments of an FT.CREATE for the definition, from the name on. They lack the aliases, the
+// synonyms and the rule of words.
 func (d *Definition) Args() []string {
 	args := []string{d.Name, "ON", d.KeyType()}
 	args = appendList(args, "PREFIX", d.Prefixes)
@@ -217,6 +246,8 @@ func (f *Field) appendArgs(args []string) []string {
 		args = append(args, "WEIGHT", FormatNumber(f.Weight))
 	case f.Type == Tag && f.Separator != "":
 		args = append(args, "SEPARATOR", f.Separator)
+	case f.Type == Shape:
+		args = append(args, f.Coordinates())
 	case f.Type == Embedding:
 		args = appendList(args, f.Vector.Algorithm(), f.Vector.args())
 	}

@@ -175,13 +175,14 @@ func (d *Definition) parseField(a *Args) *Field {
 	if !a.HasMore() {
 		a.Refusef("Field `%s` does not have a type", Quoted(f.Name))
 	}
-	a.RefuseUnsupported("GEOSHAPE")
-	f.Type = Type(a.OneOf(string(Text), string(Tag), string(Numeric), string(Geo), string(Embedding)))
+	f.Type = Type(a.OneOf(string(Text), string(Tag), string(Numeric), string(Geo), string(Embedding), string(Shape)))
 	switch {
 	case f.Type == "":
 		a.Refusef("Invalid field type for field `%s`", Quoted(f.Name))
 	case f.Type == Tag && !d.IsJSON:
 		f.Separator = ","
+	case f.Type == Shape && !beginsField(a.Rest):
+		f.IsFlat = a.OneOf("FLAT", "SPHERICAL") == "FLAT"
 	case f.Type == Embedding:
 		f.Vector = parseVector(a)
 	}

@@ -37,6 +37,7 @@ const (
 	hasRenamedField   = 0x4000
 	hasVector         = 0x8000
 	hasSuffixTrie     = 0x10000
+	hasShape          = 0x40000
 	skipsEmptyValues  = 0x80000
 
 	defaultFlags = storesOffsets | storesFields | storesFrequencies | storesByteOffsets
@@ -64,8 +65,7 @@ const (
 	fieldIsPhonetic    = 0x8
 	tagIsCaseSensitive = 0x1
 	defaultTagFlags    = 0x6
-
-	geoShape Type = "GEOSHAPE"
+	flatCoordinates    = 0
 )
 
 // The algorithms for vectors.
@@ -78,7 +78,7 @@ const (
 
 // Redis stores the position in one of these lists. For the type of a field, it sets the bit with that position.
 var (
-	storedTypes     = [...]Type{Text, Numeric, Geo, Tag, Embedding, geoShape}
+	storedTypes     = [...]Type{Text, Numeric, Geo, Tag, Embedding, Shape}
 	storedElements  = [...]string{"FLOAT32", "FLOAT64", "BFLOAT16", "FLOAT16", "INT8", "UINT8"}
 	storedMetrics   = [...]string{"L2", "IP", "COSINE"}
 	storedLanguages = [...]string{
@@ -123,6 +123,7 @@ func ReadRDB(payload []byte) (all []Stored, err error) {
 type indexReader struct {
 	*rdb.ModuleReader
 	options, fields []string
+	synonyms        []Synonym
 	lacking         []string // the features that redoubt leaves out
 }
 
@@ -144,7 +145,7 @@ func (r *indexReader) index() Stored {
 	}
 	s := Stored{Name: name}
 	s.Err = Try(func(c Context) {
-		s.Definition = Parse(c, args)
+		s.Definition = Parse(c, args).WithSynonyms(c, r.synonyms)
 		s.Definition.Aliases = aliases
 	})
 	return s
@@ -204,11 +205,9 @@ func (r *indexReader) field() {
 		r.tag()
 	case Embedding:
 		r.vector()
-	case geoShape:
-		r.lack(string(geoShape))
-		if r.Version >= shapeVersion {
-			r.Unsigned()
-		}
+	case Shape:
+		f := Field{IsFlat: r.Version < shapeVersion || r.Unsigned() == flatCoordinates}
+		r.addToField(f.Coordinates())
 	case Numeric, Geo:
 	}
 	if options&fieldIsPhonetic != 0 {
@@ -317,10 +316,11 @@ func (r *indexReader) flaggedParts(flags uint64) {
 		r.options = appendList(r.options, "STOPWORDS", r.list(r.word))
 	}
 	if flags&hasSynonyms != 0 {
-		r.lack("synonyms")
 		for range r.Unsigned() {
-			r.word()
-			r.list(r.word) // its groups
+			word := r.name()
+			for _, group := range r.list(r.name) {
+				r.synonyms = append(r.synonyms, Synonym{word, group})
+			}
 		}
 	}
 	if flags&isTemporary != 0 {

@@ -124,6 +124,10 @@ var forms = []struct {
 		"JSON~ 1 ~ 0 0 0 0 1.0 0 -1000 0",
 		"i ON JSON NOHL NOFIELDS NOFREQS SCHEMA $.t AS t TAG INDEXEMPTY INDEXMISSING " +
 			"$.v[*] AS v VECTOR FLAT 6 TYPE FLOAT16 DIM 2 DISTANCE_METRIC L2", true},
+	{22, "1 i~ 0x40053 1 s~ 0 32 0 -1" + oldEnd, "i SCHEMA s GEOSHAPE FLAT", false},
+	{23, "1 i~ 0x40053 2 s~ 0 32 0 -1 1 f~ 0 32 0x200 -1 0" + oldEnd,
+		"i SCHEMA s GEOSHAPE f GEOSHAPE FLAT INDEXMISSING", true},
+	{21, "1 i~ 0x53 1 n~ 0 2 0 -1 HASH~ 1 ~ 0 0 0 0 1.0 4 -1000 0", "i LANGUAGE chinese SCHEMA n NUMERIC", true},
 	{24, "1 i~ 0x88053 2 t~ 0 8 0 -1 6 , v~ 0 16 0 -1 2 2 1 0 5 2 0 0 1000 16 200 10" + newEnd,
 		"i SCHEMA t TAG v VECTOR HNSW 6 TYPE UINT8 DIM 2 DISTANCE_METRIC L2", true},
 }
@@ -141,6 +145,23 @@ func TestFormsOfEachVersion(t *testing.T) {
 	}
 }
 
+func TestSynonymsInTheFormOfRedis(t *testing.T) {
+	payload := payloadOfParts(t, 21,
+		"1 i~ 0x15b 1 n~ 0 2 0 -1 HASH~ 1 ~ 0 0 0 0 1.0 0 1 stop 2 boy~ 2 g~ h~ skipinitialscan~ 2 f~ g~ -1000 1 alias~")
+	all, err := ReadRDB(payload)
+	if err != nil || all[0].Err != nil {
+		t.Fatal(err, all)
+	}
+	d := all[0].Definition
+	const want = "[[i f SKIPINITIALSCAN skipinitialscan] [i g boy skipinitialscan] [i h boy]]"
+	if got := fmt.Sprint(d.SynonymArgs()); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+	if written := payloadOf(t, func(w *rdb.Writer) { WriteRDB(w, []*Definition{d}) }); !bytes.Equal(written, payload) {
+		t.Errorf("written %q\nwant    %q", written, payload)
+	}
+}
+
 func TestAnIndexThatRedoubtCannotHaveLeavesTheNextOneIntact(t *testing.T) {
 	const plain = " j~ 0x53 1 n~ 0 2 0 -1"
 	for _, test := range []struct {
@@ -148,10 +169,8 @@ func TestAnIndexThatRedoubtCannotHaveLeavesTheNextOneIntact(t *testing.T) {
 		parts, want string
 	}{
 		{21, "0x453 2 a~ 0 1 8 -1 0 1.0 b~ 0 1 8 -1 1 1.0" + oldEnd, "PHONETIC"},
-		{21, "0x53 1 s~ 0 32 0 -1" + oldEnd, "GEOSHAPE"},
-		{23, "0x253 1 s~ 0 32 0 -1 1" + oldEnd, "GEOSHAPE, TEMPORARY"},
-		{23, "0x153 1 n~ 0 2 0 -1 HASH~ 1 ~ 0 0 0 0 1.0 0 1 word~ 2 g~ h~ -1000 0", "synonyms"},
-		{23, "0x53 1 n~ 0 2 0 -1 HASH~ 1 ~ 0 0 0 0 1.0 4 -1000 0", "the language chinese"},
+		{23, "0x653 1 a~ 0 1 8 -1 0 1.0" + oldEnd, "PHONETIC, TEMPORARY"},
+		{23, "0x53 1 n~ 0 2 0 -1 HASH~ 1 ~ 0 0 0 0 1.0 10 -1000 0", "the language greek"},
 		{23, "0x53 1 n~ 0 2 0 -1 HASH~ 1 ~ 0 0 0 0 1.0 99 -1000 0", "the language 99"},
 		{27, "0x8053 1 v~ 0 16 0 -1 8 2 3 0 0 2 0 0 0 32 200 0 10 0.01" + newEnd, "SVS-VAMANA"},
 	} {

@@ -32,7 +32,7 @@ func neededVersion(definitions []*Definition) int {
 			switch t := f.Vector.Type; {
 			case t == vector.Int8, t == vector.Uint8:
 				return indexAllVersion
-			case t == vector.Float16, t == vector.BFloat16, f.Has(IndexEmpty | IndexMissing):
+			case t == vector.Float16, t == vector.BFloat16, f.Has(IndexEmpty | IndexMissing), f.Type == Shape:
 				version = shapeVersion
 			}
 		}
@@ -69,8 +69,22 @@ func (w *indexWriter) index(d *Definition) {
 	if d.HasOwnStopWords {
 		w.list(d.StopWords, w.word)
 	}
+	if len(d.Synonyms) > 0 {
+		w.synonyms(d.SynonymsByWord())
+	}
 	w.integers(noTimeoutMs)
 	w.list(d.Aliases, w.name)
+}
+
+func (w *indexWriter) synonyms(words [][]Synonym) {
+	w.integers(len(words))
+	for _, groups := range words {
+		w.name(groups[0].Word)
+		w.integers(len(groups))
+		for _, s := range groups {
+			w.name(s.Group)
+		}
+	}
 }
 
 // name writes a string of C.
@@ -118,6 +132,7 @@ func (w *indexWriter) flags(d *Definition) uint64 {
 		isTextOrTag := f.Type == Text || f.Type == Tag
 		flags |= bitIf(f.Name != f.Identifier, hasRenamedField)
 		flags |= bitIf(f.Type == Embedding, hasVector)
+		flags |= bitIf(f.Type == Shape, hasShape)
 		flags |= bitIf(f.Has(WithSuffixTrie), hasSuffixTrie)
 		flags |= bitIf(isTextOrTag && !f.Has(IndexEmpty) && w.version >= indexAllVersion, skipsEmptyValues)
 		if f.Type == Text {
@@ -125,7 +140,7 @@ func (w *indexWriter) flags(d *Definition) uint64 {
 		}
 	}
 	flags |= bitIf(textFields > maxNarrowTextFields && flags&storesFields != 0, isWide)
-	return flags | bitIf(d.HasOwnStopWords, hasStopWords)
+	return flags | bitIf(d.HasOwnStopWords, hasStopWords) | bitIf(len(d.Synonyms) > 0, hasSynonyms)
 }
 
 func (w *indexWriter) field(f *Field) {
@@ -153,7 +168,9 @@ func (w *indexWriter) field(f *Field) {
 		w.word(cmp.Or(f.Separator, "\x00"))
 	case Embedding:
 		w.vector(&f.Vector, f.Path != nil && !f.Path.IsSingular())
-	case Numeric, Geo, geoShape:
+	case Shape:
+		w.boolean(!f.IsFlat)
+	case Numeric, Geo:
 	}
 }
 

@@ -2,7 +2,7 @@
 // search of Redis.
 //
 // Indexes store words and stems, so all nodes must get the same ones with every version of Go. Therefore
-// the package has its own table of capitals. Tests pin this table and the stems with checksums.
+// the package has its own tables of characters. Tests pin these tables and the stems with checksums.
 //
 // Any bytes are a valid text. A byte that is not part of a UTF-8 sequence counts as one character.
 package text

@@ -48,6 +48,7 @@ const (
 	Swedish    Language = 15
 	Tamil      Language = 16
 	Turkish    Language = 17
+	Chinese    Language = 18 // it has no stems, and needs UnicodeRule
 )
 
 var languages = [...]struct {
@@ -72,6 +73,7 @@ var languages = [...]struct {
 	Swedish:    {"swedish", swedish.Stem},
 	Tamil:      {"tamil", tamil.Stem},
 	Turkish:    {"turkish", turkish.Stem},
+	Chinese:    {"chinese", nil},
 }
 
 // maxStemmedBytes bounds the time of a stemmer, which may copy the word once for each of its letters.
@@ -93,7 +95,7 @@ func (l Language) String() string { return languages[l].name }
 // Stem returns the Snowball stem of a word in lower case. It returns word itself if this is its own stem, has
 // no stem, is invalid UTF-8, or is longer than 100 bytes. Any other result is new memory.
 func (l Language) Stem(word []byte) []byte {
-	if len(word) > maxStemmedBytes || !utf8.Valid(word) {
+	if l == Chinese || len(word) > maxStemmedBytes || !utf8.Valid(word) {
 		return word
 	}
 	env := snowballstem.NewEnv(string(word))

@@ -26,7 +26,7 @@ func TestWords(t *testing.T) {
 		long + " x":               {long, "x"},
 	} {
 		var got []string
-		for word := range Words([]byte(text)) {
+		for word := range ASCIIRule.Words([]byte(text)) {
 			got = append(got, string(word))
 		}
 		if !slices.Equal(got, want) {
@@ -38,7 +38,7 @@ func TestWords(t *testing.T) {
 func TestWordsDoNotAllocate(t *testing.T) {
 	text := []byte(`The quick brown Fox\-Terrier, übermütig`)
 	allocations := testing.AllocsPerRun(10, func() {
-		for word := range Words(text) {
+		for word := range ASCIIRule.Words(text) {
 			word[0]++
 		}
 	})
@@ -90,7 +90,7 @@ func TestLanguageNames(t *testing.T) {
 			t.Errorf("%v is found as %v, %v", l, got, ok)
 		}
 	}
-	for _, name := range []string{"", "chinese", "englis", "engliſh"} {
+	for _, name := range []string{"", "greek", "englis", "engliſh"} {
 		if _, ok := LanguageNamed([]byte(name)); ok {
 			t.Errorf("%q is a language", name)
 		}
@@ -133,7 +133,7 @@ var syllables = strings.Fields(`gener nation kind haus habl parl kitap talo ház
 // Stored indexes depend on the stems and on the numbers of the languages. Never change this checksum.
 func TestStemsAreFrozen(t *testing.T) {
 	sum := sha256.New()
-	for l := range Language(len(languages)) {
+	for l := range Chinese { // it is the first one without stems
 		changed := 0
 		for i, first := range syllables {
 			for j, last := range syllables {
@@ -160,7 +160,7 @@ func FuzzStemsOfWords(f *testing.F) {
 		f.Add([]byte(syllable + syllable + ` Y\'` + syllable + "\uFFFD"))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		for word := range Words(text) {
+		for word := range ASCIIRule.Words(text) {
 			for l := range Language(len(languages)) {
 				if len(l.Stem(word)) == 0 {
 					t.Errorf("the %v stem of %q is empty", l, word)
