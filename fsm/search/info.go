@@ -113,6 +113,8 @@ func attributeInfo(f *schema.Field, isRESP3 bool) any {
 		if v.IsHNSW {
 			p = append(p, "M", v.M, "ef_construction", v.EFConstruction)
 		}
+	case schema.Shape:
+		p = append(p, "coord_system", f.Coordinates())
 	case schema.Numeric, schema.Geo:
 	}
 	if isRESP3 {

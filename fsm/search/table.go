@@ -21,6 +21,8 @@ const (
 func Commands() []Command {
 	all := slices.Concat(
 		definitionCommands(),
+		synonymCommands(),
+		explainCommands(),
 		idempotentCommands(),
 		queryCommands(),
 		documentCommands(),
@@ -33,7 +35,7 @@ func Commands() []Command {
 
 const (
 	fieldSyntax = "identifier [AS attribute] <TEXT [NOSTEM] [WEIGHT weight:double] | " +
-		"TAG [SEPARATOR separator] [CASESENSITIVE] | NUMERIC | GEO | " +
+		"TAG [SEPARATOR separator] [CASESENSITIVE] | NUMERIC | GEO | GEOSHAPE [FLAT | SPHERICAL] | " +
 		"VECTOR <FLAT | HNSW> six TYPE element-type DIM dimensions:integer DISTANCE_METRIC metric> " +
 		"[INDEXMISSING] [SORTABLE [UNF]] [NOINDEX]"
 	createSyntax = "index [ON <HASH | JSON>] [PREFIX one prefix] [FILTER expression] [LANGUAGE language] " +
@@ -53,7 +55,7 @@ func definitionCommands() []Command {
 			Name: "ft.create", Arity: -5, Class: command.Write, Flags: writeFlags,
 			Complexity: ofBackfill, Syntax: createSyntax, Summary: "Creates an index on hashes or JSON documents.",
 			Differences: "A search is complete while the existing keys are indexed. HNSW is accepted, and scanned " +
-				"like FLAT. TEMPORARY, PHONETIC, GEOSHAPE and SVS-VAMANA are refused.",
+				"like FLAT. TEMPORARY, PHONETIC and SVS-VAMANA are refused.",
 		}},
 		{Run: alter, Spec: command.Spec{
 			Name: "ft.alter", Arity: -6, Class: command.Write, Flags: writeFlags,
@@ -204,7 +206,8 @@ func Samples() map[string][]string {
 		"index": {"i1", "i1", "i2", "other"}, "alias": {"other", "i2"}, "prefix": {"", "k", "h"},
 		"one": {"1"}, "two": {"2"}, "six": {"6"},
 		"identifier": {"a", "b", "c", "1"}, "attribute": {"a", "b", "c", "1"}, "score-field": {"2"},
-		"separator": {",", "1"}, "weight": {"1", "2.5"}, "word": {"a", "b"}, "language": {"english", "german"},
+		"synonym-group": {"g", "h"},
+		"separator":     {",", "1"}, "weight": {"1", "2.5"}, "word": {"a", "b"}, "language": {"english", "german"},
 		"element-type": {"INT8", "FLOAT16"}, "dimensions": {"1", "2"}, "metric": {"L2", "IP", "COSINE"},
 		"option": {"*", "TIMEOUT"}, "setting": {"0"},
 		"query": {

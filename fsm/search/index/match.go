@@ -103,6 +103,8 @@ func (s *Search) setsOf(q *query.Node) []*termSet {
 		set.spans[0] = between(q.Min, q.Max)
 	case query.Radius:
 		s.limitToArea(set, &q.Area)
+	case query.Shape:
+		set.filter = func(term []byte) bool { return q.Shape.Finds(s, term) }
 	default:
 		return nil
 	}
