@@ -49,9 +49,13 @@ func describeIndex(name string, how any) string {
 // indexShare returns what an index adds to the sum over all data.
 func indexShare(name string) uint64 { return hashOf(0, []byte(search.Group), []byte(name)) }
 
-// createIndex returns the command for a definition without its aliases.
-func createIndex(d *schema.Definition) dbCommand {
-	return dbCommand{0, append([]string{"FT.CREATE"}, d.Args()...)}
+// createIndex returns the commands for a definition without its aliases.
+func createIndex(d *schema.Definition) []dbCommand {
+	commands := []dbCommand{{0, append([]string{"FT.CREATE"}, d.Args()...)}}
+	for _, args := range d.SynonymArgs() {
+		commands = append(commands, dbCommand{0, append([]string{"FT.SYNUPDATE"}, args...)})
+	}
+	return commands
 }
 
 // isOfIndex reports whether the command belongs to search.
@@ -131,7 +135,7 @@ func (l *loader) indexCommands(d *schema.Definition, found []outline) (commands 
 	default:
 		commands = []dbCommand{in(0, "FT.ALIASDEL", d.Name)}
 	}
-	commands = append(commands, createIndex(d))
+	commands = append(commands, createIndex(d)...)
 	addAlias := "FT.ALIASADD"
 	if l.Overwrite {
 		addAlias = "FT.ALIASUPDATE"

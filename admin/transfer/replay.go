@@ -172,7 +172,7 @@ func (r *replay) importAccess(db int, key []byte, idleSeconds, frequency int64) 
 
 func (r *replay) createIndexes(definitions []*schema.Definition) error {
 	for _, d := range definitions {
-		commands := []dbCommand{createIndex(d)}
+		commands := createIndex(d)
 		for _, alias := range d.Aliases {
 			commands = append(commands, in(0, "FT.ALIASADD", alias, d.Name))
 		}
