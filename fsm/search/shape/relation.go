@@ -37,12 +37,21 @@ func (q *Query) Finds(m Meter, wkt []byte) bool {
 	switch {
 	case err != nil:
 		return false
+	case s.isFarFrom(q.Shape):
+		return q.Relation == Disjoint
 	case q.Relation == Contains:
 		return q.Shape.isWithin(m, s)
 	case q.Relation == Within:
 		return s.isWithin(m, q.Shape)
 	}
 	return s.intersects(m, q.Shape) == (q.Relation == Intersects)
+}
+
+// isFarFrom decides most pairs of shapes without their edges.
+func (s *Shape) isFarFrom(other *Shape) bool {
+	const roundings = 1000
+	reach := s.radius + other.radius
+	return s.center.minus(other.center).length() > reach+roundings*tolerance*(reach+s.center.size())
 }
 
 // pairsPerStep is the number of edges that are compared with a point or an edge in one step.
@@ -138,12 +147,7 @@ func (s *Shape) middles(m Meter, e edge) (middles []vector) {
 	})
 	cuts = slices.CompactFunc(cuts, vector.isNear)
 	for i := 1; i < len(cuts); i++ {
-		sum := cuts[i-1].plus(cuts[i])
-		length := 2.0
-		if !s.isFlat {
-			length = math.Sqrt(sum.dot(sum))
-		}
-		middles = append(middles, sum.times(1/length))
+		middles = append(middles, s.mean(cuts[i-1], cuts[i]))
 	}
 	return middles
 }

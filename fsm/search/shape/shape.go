@@ -1,3 +1,5 @@
+//lint:file-ignore ST1005 the texts of Redis
+
 package shape
 
 import (
@@ -19,11 +21,12 @@ type Meter interface {
 type Shape struct {
 	corners []vector // a point has one
 	edges   []edge   // the inside is on their left
-	center  vector   // the sum of the corners
+	center  vector   // the mean of the corners of the border
+	radius  float64  // no point is farther from center
 	isFlat  bool
 }
 
-var errSyntax = errors.New("expected POINT(x y) or POLYGON((x y, …), …)")
+var errSyntax = errors.New("Expected POINT(x y) or POLYGON((x y, ...), ...)")
 
 // ParseValid reads a shape. It refuses a polygon without a clear inside.
 func ParseValid(m Meter, wkt []byte, isFlat bool) (*Shape, error) {
@@ -50,7 +53,7 @@ func parse(m Meter, wkt []byte, isFlat bool) (*Shape, error) {
 	s := &Shape{isFlat: isFlat}
 	if rest, isPoint := bytes.CutPrefix(wkt, []byte("POINT")); isPoint {
 		corner, err := s.parseCorner(m, enclosed(rest))
-		s.corners = []vector{corner}
+		s.corners, s.center = []vector{corner}, corner
 		return s, err
 	}
 	rest, isPolygon := bytes.CutPrefix(wkt, []byte("POLYGON"))
@@ -117,8 +120,11 @@ func (s *Shape) addRing(m Meter, text []byte) error {
 	isHole, area := len(s.edges) > 0, 0.0
 	for i := 1; i < len(ring); i++ {
 		area += ring[0].dot(ring[i-1].minus(ring[0]).cross(ring[i].minus(ring[0])))
-		if !isHole {
-			s.center = s.center.plus(ring[i])
+	}
+	if !isHole {
+		s.center = s.mean(ring[1:]...)
+		for _, corner := range ring {
+			s.radius = max(s.radius, corner.minus(s.center).length())
 		}
 	}
 	switch {
@@ -138,5 +144,17 @@ func (s *Shape) addRing(m Meter, text []byte) error {
 	return nil
 }
 
+// mean returns a point of the plane or of the sphere.
+func (s *Shape) mean(points ...vector) (sum vector) {
+	for _, p := range points {
+		sum = sum.plus(p)
+	}
+	divisor := sum.z
+	if !s.isFlat {
+		divisor = sum.length()
+	}
+	return vector{sum.x / divisor, sum.y / divisor, sum.z / divisor}
+}
+
 // isBehind reports whether a point lies outside of the hemisphere of a polygon.
-func (s *Shape) isBehind(p vector) bool { return !s.isFlat && p.dot(s.center) <= 0 }
+func (s *Shape) isBehind(p vector) bool { return !s.isFlat && !(p.dot(s.center) > 0) }
