@@ -213,12 +213,7 @@ func (p *parser) brackets(name token) *Node {
 		distance, unit := p.number(), p.value(p.literal())
 		return p.radius(p.field(name, schema.Geo), low.value, high.value, distance, unit)
 	}
-	f := p.field(name, schema.Numeric)
-	if f != nil && low.value > high.value && p.next.kind == ']' {
-		p.Refuse(fmt.Sprintf("Invalid numeric range (min > max): @%s:[%s %s]",
-			schema.Quoted(f.Name), decimal(low.value), decimal(high.value)))
-	}
-	return p.between(f, low, high)
+	return p.between(p.field(name, schema.Numeric), low, high)
 }
 
 // bound is one end of a range.
@@ -278,7 +273,7 @@ func (p *parser) radius(f *schema.Field, lon, lat, distance float64, unitName []
 	if !n.Area.Center.OnMap() {
 		p.Refuse("Invalid GeoFilter lat/lon")
 	}
-	if distance <= 0 {
+	if distance <= 0 || math.IsInf(distance, 0) {
 		p.Refuse("Invalid GeoFilter radius")
 	}
 	unit := strings.ToLower(schema.Quoted(unitName))

@@ -101,7 +101,7 @@ func (p *parser) nothing() *Node { return p.node(Or) }
 func (n *Node) isNothing() bool { return n.Op == Or && len(n.Children) == 0 }
 
 // group joins nodes, and leaves out those that are nil. As in Redis, one plain group of the same kind is dissolved,
-// which matters for a slop. In dialect 1 it must be the first node.
+// which matters for a slop. It must be the first node, or from dialect 2 on the second one.
 func (p *parser) group(op Op, nodes []*Node) *Node {
 	nodes = slices.DeleteFunc(nodes, func(n *Node) bool { return n == nil })
 	switch len(nodes) {
@@ -113,7 +113,7 @@ func (p *parser) group(op Op, nodes []*Node) *Node {
 	i := slices.IndexFunc(nodes, func(n *Node) bool {
 		return n.Op == op && n.Weight == 1 && n.Slop == AnySlop && !n.IsInOrder && n.scope == nil && n.label == ""
 	})
-	if i == 0 || i > 0 && !p.isDialect1 {
+	if i == 0 || i == 1 && !p.isDialect1 {
 		const pointerBytes = 8
 		p.Allocate(pointerBytes * len(nodes[i].Children))
 		nodes = slices.Replace(nodes, i, i+1, nodes[i].Children...)

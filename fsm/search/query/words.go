@@ -53,7 +53,7 @@ func (p *parser) word(t token) *Node {
 		return nil
 	}
 	escaped := p.value(t)
-	isNumber := t.kind == numberToken
+	isNumber := t.kind == numberToken && !p.isDialect1
 	if t.isParam {
 		_, isNumber = schema.ParseNumber(p, escaped)
 	}
