@@ -9,6 +9,7 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/script"
+	"redoubt/fsm/search/index"
 	"redoubt/fsm/search/schema"
 )
 
@@ -42,6 +43,9 @@ var errNoMemoryForExport = errors.New("the node has no memory for a long entry o
 // Then the file lacks its end, so no reader accepts it. Use a View if entries are applied at the same time.
 func (s *Store) WriteRDB(o RDBOptions, send func(piece []byte) error) error {
 	definitions := s.indexes.Definitions()
+	for i, d := range definitions {
+		definitions[i] = index.WithSynonyms(s.space, s.indexDB(), d)
+	}
 	if o.Dialect == rdb.Redis6 && s.code.Len(libraryCode) > 0 || !schema.SuitsDialect(definitions, o.Dialect) {
 		o.Dialect = o.Dialect.Plain()
 	}

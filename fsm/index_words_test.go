@@ -135,6 +135,20 @@ func TestSynonyms(t *testing.T) {
 	}
 }
 
+func TestASynonymCostsNoMoreAmongMany(t *testing.T) {
+	s := storeWith(t, newest(Config{}), "FT.CREATE i SCHEMA t TEXT")
+	var first int64
+	for i := range 2000 {
+		applyAlone(s, commandsOf(fmt.Sprintf("FT.SYNUPDATE i g%d a%d b%d", i, i, i))...)
+		if first = cmp.Or(first, s.quota.steps); s.quota.steps > 2*first {
+			t.Fatalf("update %d takes %d steps, and the first one %d", i, s.quota.steps, first)
+		}
+	}
+	if storeWith(t, s, "FT.DROPINDEX i"); s.space.Len(s.indexDB()) > 0 {
+		t.Error("the synonyms outlive their index")
+	}
+}
+
 func TestRepliesOfExplainAndSynonyms(t *testing.T) {
 	s := storeWith(t, newest(Config{}), "FT.CREATE i SCHEMA g TAG")
 	for line, want := range map[string]string{

@@ -31,7 +31,10 @@ func newRequest(c Call) request {
 	d, usual := queried(c), defaultsOf(c)
 	return request{
 		Call: c, definition: d, scorer: usual.scorer,
-		options: query.Options{Dialect: usual.dialect, Language: d.Language, Slop: query.AnySlop},
+		options: query.Options{
+			Dialect: usual.dialect, Language: d.Language, Slop: query.AnySlop,
+			SynonymsOf: func(word []byte) (groups, others []string) { return c.Indexes().SynonymsOf(d, word) },
+		},
 	}
 }
 

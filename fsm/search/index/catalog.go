@@ -127,6 +127,7 @@ const (
 	rowsKey       = "r"
 	postingsKey   = "p"
 	backfillsKey  = "b"
+	synonymsKey   = "y"
 	movesKey      = "v"
 	partitionsKey = "x"
 )
@@ -205,19 +206,13 @@ func (c *Catalog) orNil() *Catalog {
 	return c
 }
 
-// extendedMark begins a definition of schema.ExtendedLevel that has a newer rule of words, or synonyms. The rule, the
-// number of synonyms, and the word and the group of each follow. Then comes the form of all levels, which begins with
-// the number of aliases. No index has so many.
-const extendedMark = 1 << 32
+// ruleMark begins a definition of schema.ExtendedLevel that has a newer rule of words. The rule follows, and then the
+// form of all levels. That begins with the number of aliases, and no index has so many.
+const ruleMark = 1 << 32
 
 func encodeDefinition(d *schema.Definition) (b []byte) {
-	if d.WordRule != text.ASCIIRule || len(d.Synonyms) > 0 {
-		for _, n := range []uint64{extendedMark, uint64(d.WordRule), uint64(len(d.Synonyms))} {
-			b = binary.AppendUvarint(b, n)
-		}
-		for _, s := range d.Synonyms {
-			b = wire.AppendSized(wire.AppendSized(b, s.Word), s.Group)
-		}
+	if d.WordRule != text.ASCIIRule {
+		b = binary.AppendUvarint(binary.AppendUvarint(b, ruleMark), uint64(d.WordRule))
 	}
 	b = binary.AppendUvarint(b, uint64(len(d.Aliases)))
 	for _, word := range slices.Concat(d.Aliases, d.Args()) {
@@ -229,14 +224,9 @@ func encodeDefinition(d *schema.Definition) (b []byte) {
 func decodeDefinition(b []byte) (d *schema.Definition, err error) {
 	in := wire.Decoder{Rest: b}
 	var rule uint64
-	var synonyms []schema.Synonym
 	aliases := in.Uvarint()
-	if aliases == extendedMark {
-		rule = in.Uvarint()
-		for left := in.Uvarint(); left > 0 && !in.Failed; left-- {
-			synonyms = append(synonyms, schema.Synonym{Word: string(in.Sized()), Group: string(in.Sized())})
-		}
-		aliases = in.Uvarint()
+	if aliases == ruleMark {
+		rule, aliases = in.Uvarint(), in.Uvarint()
 	}
 	var words [][]byte
 	for len(in.Rest) > 0 && !in.Failed {
@@ -248,7 +238,7 @@ func decodeDefinition(b []byte) (d *schema.Definition, err error) {
 	if err := schema.Try(func(c schema.Context) { d = schema.Parse(c, words[aliases:]) }); err != nil {
 		return nil, fmt.Errorf("%w: %w", errDamaged, err)
 	}
-	d.WordRule, d.Synonyms = text.Rule(rule), synonyms
+	d.WordRule = text.Rule(rule)
 	for _, alias := range words[:aliases] {
 		d.Aliases = append(d.Aliases, string(alias))
 	}
@@ -269,6 +259,7 @@ func (s *Store) Drop(d *schema.Definition) {
 	s.EndBackfill(d)
 	s.clear(d)
 	s.remove([]byte(definitionKey + d.Name))
+	s.remove([]byte(synonymsKey + d.Name))
 	s.replaceDefinition(d, nil)
 	if s.Catalog == nil {
 		s.remove([]byte(movesKey))

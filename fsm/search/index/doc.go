@@ -4,8 +4,8 @@
 // Invariant: an index is replicated state. It lies in a hidden database of the keyspace, and changes in the same
 // command as its documents. So undo, views, the state hash and snapshots cover it, and no start builds it again.
 //
-// Invariant: a search is always complete. It takes the documents that the index does not have yet from their keys
-// (stale.go).
+// Invariant: a search is never stale. It takes the documents that the index does not have yet from their keys, or
+// refuses if these are very many (stale.go).
 //
 // # Rows and postings
 //
@@ -19,10 +19,13 @@
 //
 // # Keys of the hidden database
 //
-//	d + name   the definition: the aliases, then the arguments of FT.CREATE
-//	r + name   the rows, by the ID of the document
-//	p + name   the items below
-//	b          the cursors of the backfills
+//	d + name           the definition: the rule of words, the aliases, then the arguments of FT.CREATE
+//	r + name           the rows, by the ID of the document
+//	p + name           the items below
+//	x + field + name   the partitions of an HNSW field, see package partition
+//	y + name           the synonyms
+//	b                  the cursors of the backfills
+//	v                  the names of the indexes whose vectors have to move
 //
 // An ID has 6 bytes, a field 2, both big endian. A term is escaped and ends with 0 and its language. A block of
 // postings is named by the highest ID that it may have; the last one by 0xff.
@@ -31,24 +34,29 @@
 //	1  hash of a key       the IDs of the keys with that hash
 //	2  field term block    postings: the difference to the ID before, and a count
 //	3  field stem term     nothing; the field has this form of the stem
-//	4  field ID number     the code of a vector
+//	4  field ID number     the code of a vector that is in no partition
 //	5  block               postings of all documents; the count is their number of words
 //	6  field block         postings of the documents that lack the field
 //	7  place, hash of key  nothing; the document was too large for the limits, so each search reads it
 //
 // # Files
 //
-//	catalog.go   the definitions, and their cursors
+//	catalog.go   the definitions
+//	backfill.go  their cursors
 //	tree.go      the sorted map of the catalog
 //	store.go     opens an index; its head and its IDs
 //	document.go  reads the values of a document
 //	row.go       rows and their terms
 //	postings.go  lists of postings
+//	synonyms.go  groups of words
 //	update.go    follows the change of a key
+//	vectors.go   the same for codes and partitions, and their work in the background
 //	match.go     decides with a row alone; the reference for plan.go
 //	plan.go      decides with postings
+//	ids.go       sorts and finds IDs
 //	stale.go     the documents that an index does not describe
 //	search.go    joins these into a result
-//	nearest.go   vectors
+//	nearest.go   finds vectors
 //	score.go     BM25 and the other scorers
+//	rank.go      the scores of the hits, and the best ones
 package index

@@ -216,12 +216,29 @@ func (s *Search) filter(ids []ID, n *node) []ID {
 		return s.keepIf(ids, s.filter(slices.Clone(ids), n.children[0]), false)
 	case n.Op == query.VectorRange:
 		return n.vectors.within(among{ids: ids}, n.Max)
-	case n.Op == query.Term:
+	case n.Op == query.Term && (len(ids) < idsPerBlock || len(ids)/idsPerBlock < s.cost(n)):
 		return s.filterByLists(ids, n)
 	case rowBlocks*len(ids) < s.cost(n):
 		return s.filterRows(ids, func(id ID, r Row) bool { return s.matches(n, id, r) })
 	}
-	return s.keepIf(ids, s.find(n), true)
+	return s.filterByFinding(ids, n)
+}
+
+// idsPerBlock is the number of IDs whose search in a list takes as long as a walk through one block.
+const idsPerBlock = 16
+
+func (s *Search) filterByFinding(ids []ID, n *node) []ID {
+	bitmap := s.findBits(n)
+	if bitmap == nil {
+		return s.keepIf(ids, s.find(n), true)
+	}
+	s.Count(len(ids) / idsPerBlock)
+	kept := 0
+	for _, id := range ids { // without a branch, which the processor could not predict
+		ids[kept] = id
+		kept += int(bitmap[id/64] >> (id % 64) & 1)
+	}
+	return ids[:kept]
 }
 
 // filterByLists is filter for a node with a few lists. It skips their blocks between the ids.

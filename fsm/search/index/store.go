@@ -254,6 +254,7 @@ func SizeOf(space *keyspace.Space, db int, d *schema.Definition) Size {
 		return 0
 	}
 	size := Size{bytesOf([]byte(postingsKey + d.Name)), bytesOf([]byte(rowsKey + d.Name))}
+	size.PinnedBytes += bytesOf([]byte(synonymsKey + d.Name))
 	for f := range approximateFields(d) {
 		size.PinnedBytes += bytesOf([]byte(partitionsKeyOf(d, f)))
 	}

@@ -21,7 +21,7 @@ type Request struct {
 	OnlyLen int
 }
 
-// DefaultEffort finds about 95 % of the ten nearest vectors in hard data.
+// DefaultEffort finds more than 95 % of the ten nearest vectors in hard data.
 const DefaultEffort = 10
 
 // byDistance returns the partitions whose centres are at some positions, the nearest to a vector first. With
@@ -71,9 +71,15 @@ type scan struct {
 	starts, sums          []int32 // memory for one block
 }
 
+const (
+	// The first stage has this factor times the root of the number of vectors. Two stages cover a small index.
+	firstStageFactor = 23
+	// In a small index it costs little to miss nothing.
+	smallLen, smallDeviations = 2000, 5
+)
+
 // begin returns false if the vector of the request is too odd for estimates. Then it has visited all vectors.
 func (s *scan) begin(deviations float64) bool {
-	const smallLen, smallDeviations = 2000, 5 // there it costs little to miss nothing
 	length := s.space.Length(s.Blob)
 	if class := s.classOf(length); class != firstRegular || length == 0 && s.space.Metric == vector.IP {
 		low := math.Inf(-1)
@@ -91,10 +97,7 @@ func (s *scan) begin(deviations float64) bool {
 	if s.Only != nil {
 		vectors = min(vectors, s.OnlyLen)
 	}
-	s.stageEnd = int(tuneA * math.Sqrt(float64(vectors)) * effort)
-	if s.Len() <= smallLen {
-		s.stageEnd = smallLen
-	}
+	s.stageEnd = int(firstStageFactor * math.Sqrt(float64(vectors)) * effort)
 	s.difference, s.starts, s.sums = make([]int8, s.dimensions), make([]int32, s.blockSlots), make([]int32, s.blockSlots)
 	switch s.space.Metric {
 	case vector.L2:
@@ -121,7 +124,7 @@ func (s *scan) usualLength() float64 {
 	return 1
 }
 
-// run scans the nearest partitions, in stages that grow. It ends after a stage that has found nothing. No fixed budget
+// run scans the nearest partitions, in stages that double. It ends after a stage that has found nothing. No fixed budget
 // fits all data: tight clusters need a few partitions, and noise needs all.
 func (s *scan) run() {
 	const postingsPerLookup = 200
@@ -139,7 +142,7 @@ func (s *scan) run() {
 			if s.nearest.Limit == limit && !math.IsInf(limit, 1) && !s.hasMetRange {
 				return
 			}
-			limit, s.hasMetRange, s.stageEnd = s.nearest.Limit, false, int(float64(s.passed)*tuneG)
+			limit, s.hasMetRange, s.stageEnd = s.nearest.Limit, false, 2*s.passed
 		}
 		for name, block := range s.items.Items(s.items.Rank(nameOf(blockItem, p)), end) {
 			if numberAt(name) != p {
@@ -231,7 +234,8 @@ func (s *scan) add(c vector.Candidate) {
 // Nearest adds the vectors that may be among the nearest to the candidates.
 func (x *Index) Nearest(r Request, c *vector.Candidates) {
 	s := scan{Index: x, Request: r, nearest: c, reach: math.Inf(-1)}
-	if s.begin(tuneS) {
+	const deviations = 2
+	if s.begin(deviations) {
 		s.run()
 	}
 }
@@ -239,8 +243,9 @@ func (x *Index) Nearest(r Request, c *vector.Candidates) {
 // Within calls visit for the vectors that may be within a radius. An ID may come more than once. It scans as far as a
 // search for the nearest would, and further while it meets vectors within the reach.
 func (x *Index) Within(r Request, radius, reach float64, visit func(id uint64)) {
-	s := scan{Index: x, Request: r, nearest: vector.NewCandidates(x, DefaultEffort), radius: radius, reach: reach, visit: visit}
-	if s.begin(3) {
+	const guides, deviations = 10, 3
+	s := scan{Index: x, Request: r, nearest: vector.NewCandidates(x, guides), radius: radius, reach: reach, visit: visit}
+	if s.begin(deviations) {
 		s.run()
 	}
 }

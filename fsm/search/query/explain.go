@@ -109,8 +109,9 @@ func (e *explainer) writeTerm(n *Node, depth int, scope string) {
 	}
 	e.line(depth, scope, "UNION {")
 	e.line(depth+1, scope, word)
-	for _, s := range e.definition.GroupsOf(string(n.Text)) {
-		e.line(depth+1, scope, "~", s.Group, "(expanded)")
+	groups, _ := e.SynonymsOf(n.Text)
+	for _, group := range groups {
+		e.line(depth+1, scope, "~", group, "(expanded)")
 	}
 	e.line(depth+1, scope, "+", string(n.Stem), "(expanded)")
 	if !bytes.Equal(n.Stem, n.Text) {

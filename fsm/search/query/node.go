@@ -94,6 +94,7 @@ type Options struct {
 	InFields       []*schema.Field // for words without a field; nil: all
 	Slop           int
 	IsInOrder      bool
+	SynonymsOf     func(word []byte) (groups, others []string) // takes lower case
 }
 
 // Restrict lets the query find only what some nodes find too.

@@ -17,10 +17,15 @@ const fields = "i SCHEMA t TEXT u TEXT NOSTEM g TAG INDEXMISSING n NUMERIC p GEO
 func try(dialect int, work func(schema.Context, *schema.Definition, *Options) string) (result string) {
 	err := schema.Try(func(c schema.Context) {
 		d := schema.Parse(c, bytes.Fields([]byte(fields)))
-		d = d.WithSynonyms(c, []schema.Synonym{{Word: "boy", Group: "g1"}, {Word: "lad", Group: "g1"}})
+		synonymsOf := func(word []byte) (groups, others []string) {
+			if string(word) == "boy" {
+				return []string{"g1"}, []string{"lad"}
+			}
+			return nil, nil
+		}
 		d.WordRule = text.UnicodeRule
 		params := map[string][]byte{"b": []byte("ab"), "k": []byte("7"), "e": []byte("0.5"), "s": []byte("POINT(1 2)")}
-		result = work(c, d, &Options{Dialect: dialect, Params: params, Slop: AnySlop})
+		result = work(c, d, &Options{Dialect: dialect, Params: params, Slop: AnySlop, SynonymsOf: synonymsOf})
 	})
 	if err != nil {
 		return err.Error()

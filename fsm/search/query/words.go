@@ -63,11 +63,12 @@ func (p *parser) word(t token) *Node {
 	if n == nil && t.isParam {
 		return p.nothing()
 	}
-	if !expands || n == nil || p.explains || len(p.definition.Synonyms) == 0 {
+	if !expands || n == nil || p.explains {
 		return n
 	}
 	choices := []*Node{n}
-	for _, synonym := range p.definition.SynonymsOf(p, string(text.AppendLower(nil, unescaped(escaped)))) {
+	_, synonyms := p.SynonymsOf(text.AppendLower(nil, unescaped(escaped)))
+	for _, synonym := range synonyms {
 		p.Allocate(2 * len(synonym))
 		choices = append(choices, p.cut([]byte(synonym), cutting{isPhrase: true}))
 	}

@@ -34,8 +34,10 @@ type Definition struct {
 	// SkipsScan means that the keys which exist already stay out until their next change. It is not stored.
 	SkipsScan bool
 
-	Fields   []*Field
-	Synonyms []Synonym // sorted by word and group
+	Fields []*Field
+	// Synonyms are sorted by word and group. Only a definition on its way to or from a file has them. An index stores
+	// them apart, so that an update costs no more when there are many.
+	Synonyms []Synonym
 }
 
 // ExtendedLevel is the command level from which a definition may have text.UnicodeRule, Chinese, shapes and synonyms.
@@ -196,14 +198,11 @@ func (d *Definition) MemoryBytes() int {
 	return bytes
 }
 
-// ArgumentBytes estimates the memory of Args, the aliases and the synonyms.
+// ArgumentBytes estimates the memory of Args and of the aliases.
 func (d *Definition) ArgumentBytes() (bytes int) {
 	const argumentBytes = 48
 	for _, arg := range slices.Concat(d.Args(), d.Aliases) {
 		bytes += argumentBytes + len(arg)
-	}
-	for _, s := range d.Synonyms {
-		bytes += synonymBytes + len(s.Word) + len(s.Group)
 	}
 	return bytes
 }

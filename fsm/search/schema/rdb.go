@@ -145,7 +145,7 @@ func (r *indexReader) index() Stored {
 	}
 	s := Stored{Name: name}
 	s.Err = Try(func(c Context) {
-		s.Definition = Parse(c, args).WithSynonyms(c, r.synonyms)
+		s.Definition = Parse(c, args).WithSynonyms(r.synonyms)
 		s.Definition.Aliases = aliases
 	})
 	return s
