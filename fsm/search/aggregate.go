@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"redoubt/fsm/search/expr"
-	"redoubt/fsm/search/index"
 	"redoubt/fsm/search/schema"
 )
 
@@ -24,28 +23,6 @@ type aggregateRequest struct {
 	columns *columns // of the rows after the stages so far
 	stages  []stage
 	total   int // rows before LIMIT
-}
-
-// source fills one column of the rows.
-type source struct {
-	property
-	column int
-}
-
-// columns has the names of the values of a row.
-type columns struct {
-	names    []string
-	position map[string]int
-}
-
-func newColumns() *columns { return &columns{position: map[string]int{}} }
-
-// add returns the position of a column, which may exist already.
-func (c *columns) add(name string) int {
-	if _, exists := c.position[name]; !exists {
-		c.position[name], c.names = len(c.names), append(c.names, name)
-	}
-	return c.position[name]
 }
 
 // CursorOptions are those of WITHCURSOR. The command always replies all rows, with the cursor 0. The node of the client
@@ -153,38 +130,6 @@ func (r *aggregateRequest) parseOption(a *schema.Args) {
 
 func (r *aggregateRequest) addStage(s stage) { r.stages = append(r.stages, s) }
 
-func (r *aggregateRequest) addSource(p property) int {
-	r.sources = append(r.sources, source{p, r.input.add(p.name)})
-	return r.input.position[p.name]
-}
-
-// column returns the position of a property that a stage needs. A field of the index needs no LOAD.
-func (r *aggregateRequest) column(name string) int {
-	if position, exists := r.columns.position[name]; exists {
-		return position
-	}
-	f := r.field(name)
-	switch {
-	case r.columns != r.input:
-		r.Refuse("Property `" + schema.Quoted(name) + "` not loaded nor in pipeline")
-	case r.loadsAll && r.definition.IsJSON && (f == nil || !f.Has(schema.Sortable)): // as in Redis, it is missing
-		return r.input.add(name)
-	case f != nil && f.Type != schema.Geo && f.Type != schema.Embedding: // the row is shorter than the document
-		fromRow := func(h *hit) expr.Value { return r.found.SortValue(r.found.Row(h.id), f) }
-		return r.addSource(property{name: name, of: fromRow})
-	case f == nil && !r.loadsAll && name != index.KeyProperty:
-		r.Refuse("Property `" + schema.Quoted(name) + "` not loaded nor in schema")
-	}
-	return r.addSource(r.loaded(name))
-}
-
-func (r *aggregateRequest) columnsOf(names []string) (positions []int) {
-	for _, name := range names {
-		positions = append(positions, r.column(name))
-	}
-	return positions
-}
-
 func (r *aggregateRequest) parseLoad(a *schema.Args) {
 	if a.Option("*") {
 		r.loadsAll = true
@@ -194,13 +139,16 @@ func (r *aggregateRequest) parseLoad(a *schema.Args) {
 	r.steps = append(r.steps, func() {
 		r.RefuseIf(r.columns != r.input, "LOAD cannot be applied after projectors or reducers")
 		for _, p := range r.loadedList(list, "LOAD", "@") {
-			r.addSource(p)
+			r.load(p)
 		}
 	})
 }
 
 func (r *aggregateRequest) parseExpression(source []byte) *expr.Expression {
 	e, err := expr.Parse(r, source)
+	if err == nil {
+		err = e.Ambiguity()
+	}
 	if err != nil {
 		r.Refuse(err.Error())
 	}
@@ -208,6 +156,12 @@ func (r *aggregateRequest) parseExpression(source []byte) *expr.Expression {
 }
 
 func (r *aggregateRequest) bind(e *expr.Expression) boundExpression {
+	for _, name := range e.Properties() {
+		_, isThere := r.columns.position[name]
+		if f := r.field(name); !isThere && r.loadsAll && r.definition.IsJSON && (f == nil || !f.Has(schema.Sortable)) {
+			r.Refuse(notInPipeline(name)) // as in Redis, LOAD * gives only the text of the document
+		}
+	}
 	return boundExpression{e, newInputs(r.columnsOf(e.Properties()))}
 }
 
@@ -219,6 +173,7 @@ func (r *aggregateRequest) parseApply(a *schema.Args) {
 	}
 	r.steps = append(r.steps, func() {
 		bound := r.bind(e)
+		delete(r.columns.isImplicit, name)
 		r.addStage(&applyStage{r, bound, r.columns.add(name)})
 	})
 }
@@ -286,15 +241,17 @@ func (r *aggregateRequest) sortStage() *sortStage {
 }
 
 func (r *aggregateRequest) parseSort(a *schema.Args) {
-	s := r.sortStage()
-	r.RefuseIf(s.names != nil, "Multiple SORTBY steps are not allowed. Sort multiple fields in a single step")
-	for list := (&schema.Args{Context: r, Rest: a.List("SORTBY")}); list.HasMore(); {
+	for list, isFirst := (&schema.Args{Context: r, Rest: a.List("SORTBY")}), true; list.HasMore(); isFirst = false {
+		s := r.sortStage()
+		r.RefuseIf(isFirst && s.names != nil,
+			"Multiple SORTBY steps are not allowed. Sort multiple fields in a single step")
 		s.names = append(s.names, strings.TrimPrefix(list.String("SORTBY"), "@"))
 		s.areDescending = append(s.areDescending, list.OneOf("ASC", "DESC") == "DESC")
 	}
 	if a.Option("MAX") {
 		if most := a.Int("MAX", 0, math.MaxInt); most > 0 {
-			s.page = &page{count: most}
+			s := r.sortStage()
+			s.page = &page{s.limit().offset, most}
 		}
 	}
 }
@@ -350,20 +307,29 @@ func (r *aggregateRequest) reply(rows []row) {
 		r.Array(2)
 	}
 	beginResults(r, r.total, len(rows), 1)
+	r.eachShown(rows, r.replyRow)
+	if r.cursor.IsWanted {
+		r.Int(0)
+	}
+}
+
+// eachShown calls reply with the values of each row.
+func (r *aggregateRequest) eachShown(rows []row, reply func(properties, content []namedValue)) {
 	names := make([][]byte, len(r.columns.names))
 	for i, name := range r.columns.names {
-		names[i] = []byte(name)
+		if r.columns.position[name] == i {
+			names[i] = []byte(name)
+		}
 	}
 	var properties []namedValue
 	for _, row := range rows {
 		properties = properties[:0]
 		for i, v := range row.values {
-			properties = append(properties, namedValue{names[i], v})
+			if names[i] != nil {
+				properties = append(properties, namedValue{names[i], v})
+			}
 		}
-		r.replyRow(properties, row.content)
-	}
-	if r.cursor.IsWanted {
-		r.Int(0)
+		reply(properties, row.content)
 	}
 }
 

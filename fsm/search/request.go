@@ -212,15 +212,12 @@ func (r *request) loaded(name string) property {
 	return p
 }
 
-// fromJSON gives the first value of a path. From dialect 3 on, it gives a JSON array of all values.
+// fromJSON gives the first value of a path. From dialect 3 on, a reply shows a JSON array of all values.
 func (r *request) fromJSON(s schema.Source) func(*hit) expr.Value {
 	return func(h *hit) expr.Value {
 		first := h.open().Value(s)
 		if r.options.Dialect >= 3 && first.Kind != expr.Missing {
-			first.Text = r.allValues(s.Path, h.open().Root()) // a number still computes as the first value
-			if first.Kind == expr.Null {
-				first.Kind = expr.String
-			}
+			return first.ShownAs(r.allValues(s.Path, h.open().Root()))
 		}
 		return first
 	}
@@ -303,7 +300,7 @@ func replyValues(c Call, properties, content []namedValue) {
 func replyValue(c Call, v expr.Value) {
 	const printSteps = 4
 	c.Count(printSteps)
-	switch v.Kind {
+	switch v = v.Shown(); v.Kind {
 	case expr.Missing, expr.Null:
 		c.Null()
 	case expr.Number, expr.String:
@@ -330,10 +327,10 @@ func beginResults(c Call, total, results, parts int) {
 	c.Array(results)
 }
 
-// compareForSort puts a missing value last in both directions.
+// compareForSort puts a missing value last in both directions. Null is the lowest value.
 func compareForSort(a, b expr.Value, isDescending bool) int {
 	isAbsent := func(v expr.Value) int {
-		if v.Kind == expr.Missing || v.Kind == expr.Null {
+		if v.Kind == expr.Missing {
 			return 1
 		}
 		return 0

@@ -129,6 +129,9 @@ func (s *sortStage) compare(a, b row) int {
 			return order
 		}
 	}
+	if s.areDescending[len(s.columns)-1] { // as in Redis
+		return cmp.Compare(b.number, a.number)
+	}
 	return cmp.Compare(a.number, b.number)
 }
 
@@ -173,8 +176,8 @@ func (s *groupStage) push(r row, _ output) bool {
 	keys := make([]expr.Value, len(s.keys))
 	for i, column := range s.keys {
 		keys[i] = r.values[column]
-		if keys[i].Kind == expr.Missing {
-			keys[i].Kind = expr.Null
+		if keys[i].Kind == expr.Missing || keys[i].Kind == expr.List && len(keys[i].List) == 0 {
+			keys[i] = expr.Value{Kind: expr.Null}
 		}
 	}
 	s.addToGroups(r, keys)

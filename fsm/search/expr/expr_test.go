@@ -73,6 +73,7 @@ const examples = `
 @n - -1e1                          → 17
 -7 % 4 + 5.5 % 2                   → -1.5
 1 / 0                              → nan
+0 / 0                              → nan
 inf - inf                          → nan
 -inf                               → -inf
 1 / 3                              → 0.333333333333
@@ -96,13 +97,21 @@ inf - inf                          → nan
 @s != 1                            → 1
 1 <= @s                            → Error converting string 'Hello' to number
 NULL < -inf && @null == NULL       → 1
-0/0 >= 1 || 0/0 <= 1               → 0
+0/0 >= 1 && 0/0 <= 1 && 0/0 == 1   → 1
+0/0 > 1 || 0/0 < 1 || 0/0 != 1     → 0
+!!5 + !(!"7")                      → 12
+!!!5                               → 0
+split("a,b") == split("a,c")       → 1
+split("") < split("a")             → 1
+split("b") < "a"                   → 1
+split("1") < 2                     → Error converting string '' to number
 !"" && !split("") && split("a")    → 1
 
 @none                              → Could not find the value for a parameter name, consider using EXISTS if applicable for none
 exists(@none) && @none > 1         → 0
-!exists(@null) || @none            → 1
-exists(@n) + exists(lower(1))      → 1
+exists(@null) || @none             → 1
+exists(@n) + exists(lower(1))      → 2
+exists(@none + 1)                  → Could not find the value for a parameter name, consider using EXISTS if applicable for none
 case(@n > 1, "big", @none)         → 'big'
 case("", @none, 2)                 → 2
 
@@ -190,6 +199,24 @@ func TestExpressions(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%s is %s, want %s", source, got, want)
+		}
+	}
+}
+
+func TestAChainOfComparisonsIsAmbiguous(t *testing.T) {
+	for source, want := range map[string]string{
+		"1 < @n < 5":            "Syntax error at offset 7 near '<'",
+		"abs(1 == 1 + 0 != 0)":  "Syntax error at offset 15 near '!='",
+		"(1 < @n) < 5":          "<nil>",
+		"1 < @n && @n + 1 < 5":  "<nil>",
+		"1 * 2 + 3 < 4 || 5<=6": "<nil>",
+	} {
+		e, err := Parse(&tally{}, []byte(source))
+		if err != nil {
+			t.Fatalf("a stored index with the filter %s would not load: %v", source, err)
+		}
+		if got := fmt.Sprint(e.Ambiguity()); got != want {
+			t.Errorf("%s has the ambiguity %s, want %s", source, got, want)
 		}
 	}
 }

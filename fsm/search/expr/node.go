@@ -63,19 +63,16 @@ func (l link) apply(c Counter, left Value, properties []Value) (Value, error) {
 	return l.operator.apply(c, left, right)
 }
 
-// existence is the function exists. Its argument may be a missing property.
+// existence is the function exists. Its argument may be a missing property. As in Redis, Null exists.
 type existence struct{ operand node }
 
 func (n *existence) evaluate(c Counter, properties []Value) (Value, error) {
 	c.Count(1)
 	if p, ok := n.operand.(*property); ok {
-		return booleanOf(!properties[p.position].isNull()), nil
+		return booleanOf(properties[p.position].Kind != Missing), nil
 	}
-	v, err := n.operand.evaluate(c, properties)
-	if err != nil {
-		return Value{}, err
-	}
-	return booleanOf(!v.isNull()), nil
+	_, err := n.operand.evaluate(c, properties)
+	return booleanOf(true), err
 }
 
 // choice is the function case. It evaluates only one of its branches.

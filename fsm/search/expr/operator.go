@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"math"
 
 	"redoubt/fsm/script/number"
@@ -30,10 +31,10 @@ var operators = map[string]*operator{
 	"&&": {andPrecedence, truthOfRight},
 	"==": {comparisonPrecedence, equality(true)},
 	"!=": {comparisonPrecedence, equality(false)},
-	"<":  {comparisonPrecedence, ordering(func(a, b float64) bool { return a < b })},
-	"<=": {comparisonPrecedence, ordering(func(a, b float64) bool { return a <= b })},
-	">":  {comparisonPrecedence, ordering(func(a, b float64) bool { return a > b })},
-	">=": {comparisonPrecedence, ordering(func(a, b float64) bool { return a >= b })},
+	"<":  {comparisonPrecedence, ordering(func(order int) bool { return order < 0 })},
+	"<=": {comparisonPrecedence, ordering(func(order int) bool { return order <= 0 })},
+	">":  {comparisonPrecedence, ordering(func(order int) bool { return order > 0 })},
+	">=": {comparisonPrecedence, ordering(func(order int) bool { return order >= 0 })},
 	"+":  {sumPrecedence, arithmetic(func(_ Counter, a, b float64) float64 { return a + b })},
 	"-":  {sumPrecedence, arithmetic(func(_ Counter, a, b float64) float64 { return a - b })},
 	"*":  {productPrecedence, arithmetic(func(_ Counter, a, b float64) float64 { return a * b })},
@@ -51,16 +52,15 @@ func truthOfRight(_ Counter, _, right Value) (Value, error) { return booleanOf(r
 
 func equality(wantsEqual bool) operation {
 	return func(c Counter, left, right Value) (Value, error) {
-		a, b, ok := comparands(c, left, right)
-		return booleanOf((ok && a == b) == wantsEqual), nil
+		order, ok := orderOf(c, left, right)
+		return booleanOf((ok && order == 0) == wantsEqual), nil
 	}
 }
 
-func ordering(holds func(a, b float64) bool) operation {
+func ordering(holds func(order int) bool) operation {
 	return func(c Counter, left, right Value) (Value, error) {
-		a, b, ok := comparands(c, left, right)
-		if ok {
-			return booleanOf(holds(a, b)), nil
+		if order, ok := orderOf(c, left, right); ok {
+			return booleanOf(holds(order)), nil
 		}
 		culprit := left
 		if left.Kind == Number {
@@ -70,15 +70,26 @@ func ordering(holds func(a, b float64) bool) operation {
 	}
 }
 
-// comparands returns two numbers that compare as the values do. A Number makes the other side a number too, which
-// may fail. Null is lower than everything else.
-func comparands(c Counter, left, right Value) (a, b float64, ok bool) {
-	hasNumber := left.Kind == Number || right.Kind == Number
-	if !hasNumber || left.isNull() || right.isNull() {
-		measure(c, left)
-		return float64(Compare(left, right)), 0, true
+// orderOf compares as the operators of Redis do. Null is lower than everything else. A Number makes the other side a
+// number too, which may fail. NaN equals each number. Two lists compare by their first items, and for a String a list
+// is the empty one.
+func orderOf(c Counter, left, right Value) (order int, ok bool) {
+	measure(c, left)
+	switch {
+	case left.isNull() || right.isNull():
+		return Compare(left, right), true
+	case left.Kind == Number || right.Kind == Number:
+		a, b, ok := floats(c, left, right)
+		if math.IsNaN(a) || math.IsNaN(b) {
+			return 0, ok
+		}
+		return cmp.Compare(a, b), ok
+	case left.Kind != List || right.Kind != List:
+		return Compare(StringOf(left.Text), StringOf(right.Text)), true
+	case len(left.List) == 0 || len(right.List) == 0:
+		return cmp.Compare(len(left.List), len(right.List)), true
 	}
-	return floats(c, left, right)
+	return orderOf(c, left.List[0], right.List[0])
 }
 
 func floats(c Counter, left, right Value) (a, b float64, ok bool) {

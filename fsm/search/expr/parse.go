@@ -7,6 +7,7 @@ const maxDepth = 128
 type Expression struct {
 	root       node
 	properties []string
+	ambiguity  error
 }
 
 // Parse parses an expression. The result does not refer to source.
@@ -20,8 +21,12 @@ func Parse(c Counter, source []byte) (*Expression, error) {
 	if p.token.kind != endToken {
 		return nil, p.syntaxError()
 	}
-	return &Expression{root, p.properties}, nil
+	return &Expression{root, p.properties, p.ambiguity}, nil
 }
+
+// Ambiguity returns the error of Redis for a chain of comparisons such as 1 < @a < 5, or nil. A new expression must
+// not have one. Parse accepts it, and compares from left to right, because the FILTER of a stored index may have it.
+func (e *Expression) Ambiguity() error { return e.ambiguity }
 
 // Properties returns the distinct names of the properties, without @, in the order of their appearance.
 // The caller must not change the result.
@@ -42,6 +47,7 @@ type parser struct {
 	depth      int
 	properties []string
 	positions  map[string]int // in properties
+	ambiguity  error
 }
 
 // take consumes the next token. No token adds more than one node.
@@ -83,6 +89,10 @@ func (p *parser) expression(lowest precedence) (node, error) {
 		if op == nil || op.precedence < lowest {
 			break
 		}
+		followsComparison := len(links) > 0 && links[len(links)-1].operator.precedence == comparisonPrecedence
+		if followsComparison && op.precedence == comparisonPrecedence && p.ambiguity == nil {
+			p.ambiguity = p.syntaxError()
+		}
 		p.take()
 		// The right side has only tighter operators. But none is tighter than ^, which so groups from the right.
 		right, err := p.expression(min(op.precedence+1, powerPrecedence))
@@ -111,6 +121,9 @@ func (p *parser) operand() (node, error) {
 	case t.is("!"):
 		p.take()
 		operand, err := p.expression(comparisonPrecedence)
+		if inner, isNegation := operand.(*negation); isNegation { // as in Redis, !!5 is 5
+			return inner.operand, err
+		}
 		return &negation{operand}, err
 	case t.is("("):
 		p.take()

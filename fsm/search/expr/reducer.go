@@ -104,6 +104,8 @@ func (p *reducerParser) reducer() starter {
 		return p.firstValue()
 	case "random_sample":
 		return p.randomSample()
+	case "hll", "hll_sum", "collect":
+		p.fail(errorf("ERR redoubt does not support the reducer %s", p.name))
 	}
 	p.fail(errorf("No such reducer: %s", excerpt(p.name)))
 	return nil

@@ -29,7 +29,22 @@ type Value struct {
 	Number float64
 	// Text has the bytes of a String. A Number may have the text that it was loaded from, and then prints as this.
 	Text []byte
+	// List has the items of a List. A value of another kind may have one item, see ShownAs.
 	List []Value
+}
+
+// ShownAs returns a value that computes, compares and groups as v, which is no List. Only a reply shows the text.
+func (v Value) ShownAs(text []byte) Value {
+	v.List = []Value{StringOf(text)}
+	return v
+}
+
+// Shown returns the value for a reply.
+func (v Value) Shown() Value {
+	if v.Kind != List && len(v.List) > 0 {
+		return v.List[0]
+	}
+	return v
 }
 
 // maxNumberBytes bounds the time to read a number. A longer text is no number.
