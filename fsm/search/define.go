@@ -14,6 +14,9 @@ func create(c Call) {
 	c.RefuseIf(c.DB() != index.DocumentsDB, "Cannot create index on db != 0")
 	c.RefuseIf(isTaken(c, c.Args()[1]), "Index already exists")
 	d := schema.Parse(c, c.Args()[1:])
+	if d.Filter != nil && d.Filter.Ambiguity() != nil {
+		c.Refuse(d.Filter.Ambiguity().Error())
+	}
 	checkRights(c, d)
 	redefine(c, d, 0)
 }

@@ -148,8 +148,8 @@ func (x *Index) passesFilter(d *Document) bool {
 		switch f := x.FieldNamed(name); {
 		case name == KeyProperty:
 			values[i] = expr.StringOf(d.Key)
-		case f != nil:
-			values[i] = d.Attribute(f)
+		case f != nil: // as in Redis, a NUMERIC field of a hash is a string here
+			values[i] = d.Value(f.Source)
 		case !d.isJSON:
 			values[i] = d.Value(schema.Source{Identifier: name})
 		}
