@@ -204,6 +204,11 @@ const quotedBytes = 128
 // UnknownCommand is the reply to a command that does not exist. args is the whole command. Like
 // Redis, it quotes arguments until they have 128 bytes.
 func UnknownCommand(args [][]byte) string {
+	switch name := strings.ToUpper(quote(args[0], quotedBytes)); name {
+	case "FT.ADD", "FT.SAFEADD", "FT.GET", "FT.SYNADD", "FT._RESTOREIFNX", "FT.DEBUG", "FT._DEBUG", "_FT.DEBUG",
+		"_FT.CONFIG", "SEARCH.CLUSTERINFO", "SEARCH.CLUSTERREFRESH", "SEARCH.CLUSTERSET":
+		return "ERR redoubt does not support " + name // "unknown" would read as if search were missing
+	}
 	var quoted strings.Builder
 	for _, arg := range args[1:] {
 		room := quotedBytes - quoted.Len()
