@@ -1,19 +1,23 @@
 package search
 
 import (
+	"iter"
 	"math"
 	"slices"
 	"strings"
 
 	"redoubt/fsm/search/expr"
+	"redoubt/fsm/search/index"
+	"redoubt/fsm/search/query"
 	"redoubt/fsm/search/schema"
 )
 
 // aggregateRequest is an FT.AGGREGATE. The hits become rows, which flow through the stages.
 type aggregateRequest struct {
 	request
-	hasScores, loadsAll bool
-	cursor              CursorOptions
+	hasScores, hasLoad, loadsAll bool
+	cursor                       CursorOptions
+	part                         cursorPart
 	// steps make the stages. They run after the query is parsed, because they may use its distances.
 	steps    []func()
 	lastSort *sortStage // of the rows since the last GROUPBY
@@ -25,66 +29,33 @@ type aggregateRequest struct {
 	total   int // rows before LIMIT
 }
 
-// CursorOptions are those of WITHCURSOR. The command always replies all rows, with the cursor 0. The node of the client
-// cuts that reply into pages, so that the state needs to know no cursor.
-type CursorOptions struct {
-	IsWanted  bool
-	Count     int // rows of a page; 0: the default
-	MaxIdleMs int // 0: the default
-}
-
-// CursorOptionsOf returns those of an FT.AGGREGATE. They are zero if an argument is wrong.
-func CursorOptionsOf(args [][]byte) (o CursorOptions) {
-	_ = schema.Try(func(c schema.Context) { // the execution replies the error
-		for a := (&schema.Args{Context: c, Rest: args[3:]}); a.HasMore(); {
-			switch {
-			case o.parse(a):
-			case a.OneOf("LOAD", "GROUPBY", "SORTBY", "PARAMS", "INKEYS", "INFIELDS") != "":
-				if !a.Option("*") {
-					a.List("")
-				}
-			case a.Option("REDUCE"):
-				a.Next("")
-				a.List("")
-			default:
-				a.OneOf("APPLY", "FILTER", "AS")
-				a.Next("")
-			}
-		}
-	})
-	return o
-}
-
-// parse returns false if the next argument is not WITHCURSOR.
-func (o *CursorOptions) parse(a *schema.Args) bool {
-	if !a.Option("WITHCURSOR") {
-		return false
-	}
-	o.IsWanted = true
-	for {
-		switch {
-		case a.Option("COUNT"):
-			o.Count = a.Int("COUNT", 1, math.MaxInt32)
-		case a.Option("MAXIDLE"):
-			o.MaxIdleMs = a.Int("MAXIDLE", 1, math.MaxInt32)
-		default:
-			return true
-		}
-	}
-}
-
 func aggregate(c Call) {
-	r := &aggregateRequest{request: newRequest(c), input: newColumns()}
-	r.columns = r.input
-	for a := argsFrom(c, 3); a.HasMore(); {
-		const stepBytes = 256
-		c.Allocate(stepBytes)
+	c, part := cutCursorPart(c)
+	r := newAggregateRequest(newRequest(c))
+	r.part = part
+	r.runQuery()()
+}
+
+func runAggregate(common request) (reply func()) { return newAggregateRequest(common).runQuery() }
+
+func newAggregateRequest(common request) *aggregateRequest {
+	input := newColumns()
+	return &aggregateRequest{request: common, input: input, columns: input}
+}
+
+// runQuery does all that may refuse the command.
+func (r *aggregateRequest) runQuery() (reply func()) {
+	for a := argsFrom(r, 3); a.HasMore(); {
 		r.parseOption(a)
+	}
+	r.RefuseIf(r.cursor.IsWanted && r.profile != nil, "FT.PROFILE does not support cursor")
+	if r.part.keys != nil {
+		r.filters = append(r.filters, &query.Node{Op: query.Keys, Keys: r.part.keys})
 	}
 	r.parseQuery()
 	var scores []float64
 	if r.hasScores {
-		r.addSource(property{name: "__score", of: func(h *hit) expr.Value {
+		r.addSource(property{name: scoreProperty, of: func(h *hit) expr.Value {
 			position, _ := slices.BinarySearch(r.found.Hits, h.id)
 			return expr.NumberOf(scores[position])
 		}})
@@ -92,20 +63,50 @@ func aggregate(c Call) {
 	for _, n := range r.query.Distances {
 		r.addSource(distanceProperty(n))
 	}
+	r.makeStages()
+	r.withTimeout(func() {
+		if r.hasScores {
+			r.profile.begin("Scorer")
+			scores = r.found.Scores(r.scorer)
+			r.profile.passed(len(scores))
+		}
+		switch ids := r.found.Hits; {
+		case r.part.keys != nil:
+			reply = r.runPage()
+		case r.part.mayReplyKeys && r.isWorthPages():
+			reply = r.runForKeys()
+		case r.query.Nearest != nil:
+			reply = r.runOn(r.nearestFirst(r.query.Nearest, len(ids)))
+		default:
+			reply = r.runOn(ids)
+		}
+	})
+	return reply
+}
+
+func (r *aggregateRequest) makeStages() {
 	for _, step := range r.steps {
 		step()
 	}
-	var rows []row
-	r.withTimeout(func() {
-		if r.hasScores {
-			scores = r.found.Scores(r.scorer)
-		}
-		rows = r.run()
-	})
-	r.reply(rows)
 }
 
 func (r *aggregateRequest) parseOption(a *schema.Args) {
+	if word := a.OneOf("HIGHLIGHT", "SUMMARIZE"); word != "" {
+		r.Refuse(word + " is not supported on FT.AGGREGATE")
+	}
+	switch {
+	case r.parseStep(a), r.cursor.parse(a):
+	case a.Option("ADDSCORES"):
+		r.hasScores = true
+	default:
+		r.request.parseOption(a)
+	}
+}
+
+// parseStep returns false if the next argument begins no step.
+func (r *aggregateRequest) parseStep(a *schema.Args) bool {
+	const stepBytes = 256
+	r.Allocate(stepBytes)
 	switch {
 	case a.Option("LOAD"):
 		r.parseLoad(a)
@@ -120,17 +121,16 @@ func (r *aggregateRequest) parseOption(a *schema.Args) {
 		r.parseSort(a)
 	case a.Option("LIMIT"):
 		r.sortStage().page = new(parsePage(a))
-	case a.Option("ADDSCORES"):
-		r.hasScores = true
-	case r.cursor.parse(a):
 	default:
-		r.request.parseOption(a)
+		return false
 	}
+	return true
 }
 
 func (r *aggregateRequest) addStage(s stage) { r.stages = append(r.stages, s) }
 
 func (r *aggregateRequest) parseLoad(a *schema.Args) {
+	r.hasLoad = true
 	if a.Option("*") {
 		r.loadsAll = true
 		return
@@ -241,10 +241,10 @@ func (r *aggregateRequest) sortStage() *sortStage {
 }
 
 func (r *aggregateRequest) parseSort(a *schema.Args) {
-	for list, isFirst := (&schema.Args{Context: r, Rest: a.List("SORTBY")}), true; list.HasMore(); isFirst = false {
-		s := r.sortStage()
-		r.RefuseIf(isFirst && s.names != nil,
-			"Multiple SORTBY steps are not allowed. Sort multiple fields in a single step")
+	r.RefuseIf(r.lastSort != nil && r.lastSort.names != nil,
+		"Multiple SORTBY steps are not allowed. Sort multiple fields in a single step")
+	for list := (&schema.Args{Context: r, Rest: a.List("SORTBY")}); list.HasMore(); {
+		s := r.sortStage() // SORTBY 0 makes none, so it does not limit the rows
 		s.names = append(s.names, strings.TrimPrefix(list.String("SORTBY"), "@"))
 		s.areDescending = append(s.areDescending, list.OneOf("ASC", "DESC") == "DESC")
 	}
@@ -256,34 +256,59 @@ func (r *aggregateRequest) parseSort(a *schema.Args) {
 	}
 }
 
-// run returns the rows that leave the last stage.
-func (r *aggregateRequest) run() (rows []row) {
-	outputs := make([]output, len(r.stages)+1)
-	outputs[len(r.stages)] = func(last row) bool {
+// runOn runs all stages on some hits.
+func (r *aggregateRequest) runOn(ids []index.ID) (reply func()) {
+	rows := r.collect(len(ids), r.hitsOf(ids))
+	return func() { r.reply(rows) }
+}
+
+// hitsOf returns hits, after it has read the cold documents that their rows need.
+func (r *aggregateRequest) hitsOf(ids []index.ID) iter.Seq[*hit] {
+	return func(yield func(*hit) bool) {
+		r.found.Each(ids, r.needsDocuments(), func(position int, key []byte) bool {
+			return yield(&hit{request: &r.request, id: ids[position], key: key})
+		})
+	}
+}
+
+func (r *aggregateRequest) needsDocuments() bool {
+	return r.loadsAll || slices.ContainsFunc(r.sources, func(s source) bool { return s.needsDocument })
+}
+
+// collect returns the rows that leave the last stage.
+func (r *aggregateRequest) collect(count int, hits iter.Seq[*hit]) (rows []row) {
+	r.run(count, hits, func(last row) bool {
 		r.found.Allocate(last.bytes())
 		rows = append(rows, last)
 		return true
-	}
-	for i, s := range slices.Backward(r.stages) {
+	})
+	return rows
+}
+
+// run lets so many hits flow through the stages.
+func (r *aggregateRequest) run(count int, hits iter.Seq[*hit], last output) {
+	r.profile.begin("Loader")
+	stages := r.profile.watched(r.stages)
+	outputs := make([]output, len(stages)+1)
+	outputs[len(stages)] = last
+	for i, s := range slices.Backward(stages) {
 		outputs[i] = func(in row) bool { return s.push(in, outputs[i+1]) }
 	}
-	ids := r.found.Hits
-	if n := r.query.Nearest; n != nil {
-		ids = r.firstBy(len(ids), false, func(position int) expr.Value { return r.distance(n, ids[position]) })
+	r.total = count
+	for h := range hits {
+		r.profile.passed(1)
+		if !outputs[0](r.rowOf(h)) {
+			break
+		}
 	}
-	r.total = len(ids)
-	needsDocuments := r.loadsAll || slices.ContainsFunc(r.sources, func(s source) bool { return s.needsDocument })
-	r.found.Each(ids, needsDocuments, func(position int, key []byte) bool {
-		return outputs[0](r.rowOf(&hit{request: &r.request, id: ids[position], key: key}))
-	})
-	for i, s := range r.stages {
+	for i, s := range stages {
 		s.end(outputs[i+1])
 	}
-	return rows
 }
 
 func (r *aggregateRequest) rowOf(h *hit) row {
 	result := r.newRow(r.input)
+	result.key = h.key
 	for _, s := range r.sources {
 		result.values[s.column] = owned(r.found, s.of(h))
 	}

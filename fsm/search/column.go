@@ -61,9 +61,10 @@ func (r *aggregateRequest) column(name string) int {
 	}
 	r.RefuseIf(r.columns != r.input, notInPipeline(name))
 	p, f := r.loaded(name), r.field(name)
+	isKnown := name == index.KeyProperty || name == scoreProperty && r.isHybrid
 	if f != nil {
 		p = r.attribute(f, p)
-	} else if name != index.KeyProperty && (!r.loadsAll || r.definition.IsJSON) {
+	} else if !isKnown && (!r.loadsAll || r.definition.IsJSON) {
 		r.Refuse("Property `" + schema.Quoted(name) + "` not loaded nor in schema")
 	}
 	r.input.isImplicit[name] = true
@@ -96,7 +97,8 @@ func (r *aggregateRequest) attribute(f *schema.Field, loaded property) property 
 func hasList(path *document.Path, root document.Node) bool {
 	values := 0
 	for n := range path.Select(root) {
-		if values++; values > 1 || n.Type() == document.Array {
+		values++
+		if values > 1 || n.Type() == document.Array {
 			return true
 		}
 	}

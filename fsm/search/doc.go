@@ -3,7 +3,10 @@
 //	FT.CREATE ──► schema.Definition ──► index.Store ◄── each change of a key (fsm/index.go)
 //	                                         │
 //	FT.SEARCH ──► query.Query ──────► index.Search ──► order, page, content     search.go
-//	FT.AGGREGATE ─┘                          └───────► stages, with package expr   aggregate.go, stage.go
+//	FT.AGGREGATE ─┤                          ├───────► stages, with package expr   aggregate.go, stage.go
+//	FT.HYBRID ────┘                          └───────► two rankings, then stages   hybrid.go
+//
+// markup.go and summary.go have HIGHLIGHT and SUMMARIZE, cursor.go the pages of a cursor, and profile.go FT.PROFILE.
 //
 // Package text finds words and stems, and package vector compares vectors.
 //

@@ -14,14 +14,17 @@ import (
 	"redoubt/fsm/search/schema"
 )
 
-// request is what FT.SEARCH and FT.AGGREGATE have in common.
+// request is what FT.SEARCH, FT.AGGREGATE and FT.HYBRID have in common.
 type request struct {
 	Call
 	definition *schema.Definition
 	options    query.Options
 	filters    []*query.Node
 	scorer     index.Scorer
+	payload    []byte // for the scorer
 	timeoutMs  int
+	isHybrid   bool
+	profile    *profile // nil outside of FT.PROFILE
 
 	query *query.Query
 	found *index.Search
@@ -35,10 +38,18 @@ func newRequest(c Call) request {
 	}
 }
 
+// rewritten is a command with other arguments.
+type rewritten struct {
+	Call
+	args [][]byte
+}
+
+func (c rewritten) Args() [][]byte { return c.args }
+
 // parseOption refuses an unknown option.
 func (r *request) parseOption(a *schema.Args) {
 	const highestDialect = 4 // it is dialect 3 with shortcuts that no result shows
-	a.RefuseUnsupported("HIGHLIGHT", "SUMMARIZE", "EXPLAINSCORE", "EXPANDER", "PAYLOAD")
+	a.RefuseUnsupported("EXPLAINSCORE", "EXPANDER", "WITHRAWIDS")
 	switch o := &r.options; {
 	case a.Option("DIALECT"):
 		o.Dialect = a.Int("DIALECT", 1, highestDialect)
@@ -60,6 +71,8 @@ func (r *request) parseOption(a *schema.Args) {
 		r.filters = append(r.filters, &query.Node{Op: query.Keys, Keys: a.List("INKEYS")})
 	case a.Option("SCORER"):
 		r.parseScorer(a.Next("SCORER"))
+	case a.Option("PAYLOAD"):
+		r.payload = a.Next("PAYLOAD")
 	case a.Option("TIMEOUT"):
 		r.timeoutMs = a.Int("TIMEOUT", 0, math.MaxInt)
 	case a.Option("FORMAT"):
@@ -127,17 +140,28 @@ func (r *request) distanceNamed(name string) *query.Node {
 	return nil
 }
 
+// stepsPerMs is the time of a command. There is no clock.
+const stepsPerMs = 10_000
+
 // withTimeout runs the query, and then work. That must not reply, because TIMEOUT may refuse the command.
 func (r *request) withTimeout(work func()) {
-	const stepsPerMs = 10_000
 	store := r.Indexes()
 	if engine := store.Engine; r.timeoutMs > 0 {
 		store.Engine = timedEngine{engine, r, r.Steps() + stepsPerMs*int64(min(r.timeoutMs, math.MaxInt32))}
 		defer func() { store.Engine = engine }()
 	}
-	r.found = store.Open(r.definition).Search(r.query)
+	r.find()
 	work()
 }
+
+// find runs the query.
+func (r *request) find() {
+	r.profile.beginPipeline(r, "Index")
+	r.found = r.Indexes().Open(r.definition).Search(r.query)
+	r.profile.passed(len(r.found.Hits))
+}
+
+const errTimeout = "Timeout limit was reached"
 
 // timedEngine has no clock, so it takes steps for time.
 type timedEngine struct {
@@ -148,7 +172,7 @@ type timedEngine struct {
 
 func (e timedEngine) Count(steps int) {
 	e.Engine.Count(steps)
-	e.call.RefuseIf(e.call.Steps() > e.lastStep, "Timeout limit was reached")
+	e.call.RefuseIf(e.call.Steps() > e.lastStep, errTimeout)
 }
 
 // hit is a document that the query has found.
@@ -157,6 +181,7 @@ type hit struct {
 	id       index.ID
 	key      []byte
 	document *index.Document
+	fused    *fused // only in FT.HYBRID
 }
 
 func (h *hit) open() *index.Document {
@@ -165,6 +190,8 @@ func (h *hit) open() *index.Document {
 	}
 	return h.document
 }
+
+const scoreProperty = "__score"
 
 // property is a value that a result may have of each document.
 type property struct {
@@ -196,6 +223,8 @@ func (r *request) loaded(name string) property {
 	}
 	p, f := property{name: name, needsDocument: true}, r.field(name)
 	switch isJSON := r.definition.IsJSON; {
+	case name == scoreProperty && r.isHybrid:
+		p.of, p.needsDocument = func(h *hit) expr.Value { return expr.NumberOf(h.fused.score) }, false
 	case name == index.KeyProperty:
 		p.of, p.needsDocument = func(h *hit) expr.Value { return expr.StringOf(h.key) }, false
 	case isJSON && f != nil:
@@ -300,7 +329,8 @@ func replyValues(c Call, properties, content []namedValue) {
 func replyValue(c Call, v expr.Value) {
 	const printSteps = 4
 	c.Count(printSteps)
-	switch v = v.Shown(); v.Kind {
+	v = v.Shown()
+	switch v.Kind {
 	case expr.Missing, expr.Null:
 		c.Null()
 	case expr.Number, expr.String:

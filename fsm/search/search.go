@@ -22,10 +22,10 @@ type searchRequest struct {
 	returned                           [][]byte // nil: the whole document
 	sortBy                             string
 	isDescending                       bool
+	markup                             markup
 
 	sortValue  func(index.ID) expr.Value // nil: the order is by score
 	properties []property
-	scores     []float64 // of the hits; nil until they are needed
 }
 
 // page is the part of a result that LIMIT names.
@@ -51,23 +51,27 @@ func (p page) end() int {
 	return p.offset + min(p.count, math.MaxInt-p.offset)
 }
 
-func search(c Call) {
-	r := &searchRequest{request: newRequest(c), page: defaultPage()}
-	for a := argsFrom(c, 3); a.HasMore(); {
+func search(c Call) { runSearch(newRequest(c))() }
+
+// runSearch does all that may refuse the command.
+func runSearch(common request) (reply func()) {
+	r := &searchRequest{request: common, page: defaultPage()}
+	for a := argsFrom(r, 3); a.HasMore(); {
 		r.parseOption(a)
 	}
 	r.parseQuery()
 	r.chooseOrder()
 	r.chooseProperties()
+	r.markup.check(r)
 	var ids []index.ID
+	var scores []float64
 	r.withTimeout(func() {
-		ids = r.first(r.end())
-		ids = ids[min(r.offset, len(ids)):]
-		if r.hasScores {
-			r.computeScores()
-		}
+		r.profile.begin("Sorter")
+		ids, scores = r.first(r.end())
+		ids, scores = ids[min(r.offset, len(ids)):], scores[min(r.offset, len(scores)):]
+		r.profile.passed(len(ids))
 	})
-	r.reply(ids)
+	return func() { r.reply(ids, scores) }
 }
 
 func (r *searchRequest) parseOption(a *schema.Args) {
@@ -89,6 +93,10 @@ func (r *searchRequest) parseOption(a *schema.Args) {
 		r.hasPayloads = true
 	case a.Option("WITHSORTKEYS"):
 		r.hasSortKey = true
+	case a.Option("HIGHLIGHT"):
+		r.markup.parseHighlight(a)
+	case a.Option("SUMMARIZE"):
+		r.markup.parseSummarize(a)
 	case a.Option("FILTER"):
 		r.filters = append(r.filters, query.ParseFilter(a, r.definition))
 	case a.Option("GEOFILTER"):
@@ -115,7 +123,8 @@ func (r *searchRequest) chooseOrder() {
 	}
 }
 
-// chooseProperties follows Redis: without RETURN, the distances and the value of SORTBY come before the document.
+// chooseProperties follows Redis: without RETURN, the distances, the value of SORTBY and the FIELDS of HIGHLIGHT and
+// SUMMARIZE come before the document.
 func (r *searchRequest) chooseProperties() {
 	if r.returned != nil {
 		isNamed := map[string]bool{}
@@ -132,6 +141,11 @@ func (r *searchRequest) chooseProperties() {
 	if r.field(r.sortBy) != nil {
 		r.properties = append(r.properties, r.loaded(r.sortBy))
 	}
+	for _, name := range r.markup.names {
+		if name != r.sortBy {
+			r.properties = append(r.properties, r.loaded(name))
+		}
+	}
 }
 
 // ranked is a hit with the value by which it is sorted.
@@ -140,23 +154,49 @@ type ranked struct {
 	value expr.Value
 }
 
-// first returns the first hits in the order of the request.
-func (r *searchRequest) first(most int) []index.ID {
-	hits := r.found.Hits
+// first returns the first hits in the order of the request. It has their scores if the reply needs them.
+func (r *searchRequest) first(most int) (ids []index.ID, scores []float64) {
+	hits, isSorted := r.found.Hits, false
 	switch f := r.field(r.sortBy); {
 	case most == 0:
-		return nil
-	case r.sortValue == nil && r.found.HasEqualScores(r.scorer):
-		return hits[:min(most, len(hits))]
+		return nil, nil
+	case r.sortValue == nil && !r.hasScores && r.found.HasEqualScores(r.scorer):
+		return hits[:min(most, len(hits))], nil
 	case r.sortValue == nil:
-		r.computeScores()
-		return r.firstBy(most, false, func(position int) expr.Value { return expr.NumberOf(-r.scores[position]) })
+		return r.bestByScore(most)
 	case f != nil:
-		if ids, ok := r.found.FirstByNumber(f, r.isDescending, most); ok {
-			return ids
-		}
+		ids, isSorted = r.found.FirstByNumber(f, r.isDescending, most)
 	}
-	return r.firstBy(most, r.isDescending, func(position int) expr.Value { return r.sortValue(hits[position]) })
+	if !isSorted {
+		ids = r.firstBy(most, r.isDescending, func(position int) expr.Value { return r.sortValue(hits[position]) })
+	}
+	if r.hasScores {
+		scores = r.pick(r.found.Scores(r.scorer), ids)
+	}
+	return ids, scores
+}
+
+// bestByScore returns the hits with the highest scores, and these scores. Of equal ones, the older comes first.
+func (r *request) bestByScore(most int) (ids []index.ID, scores []float64) {
+	all := r.found.Scores(r.scorer)
+	ids = r.firstBy(most, false, func(position int) expr.Value { return expr.NumberOf(-all[position]) })
+	return ids, r.pick(all, ids)
+}
+
+// pick takes the scores of all hits, and returns those of some.
+func (r *request) pick(all []float64, ids []index.ID) []float64 {
+	r.found.Allocate(8 * len(ids))
+	scores := make([]float64, len(ids))
+	for i, id := range ids {
+		position, _ := slices.BinarySearch(r.found.Hits, id)
+		scores[i] = all[position]
+	}
+	return scores
+}
+
+// nearestFirst returns the hits with the least distances.
+func (r *request) nearestFirst(n *query.Node, most int) []index.ID {
+	return r.firstBy(most, false, func(position int) expr.Value { return r.distance(n, r.found.Hits[position]) })
 }
 
 // firstBy sorts the hits by a value, and equal ones by their age.
@@ -182,13 +222,9 @@ func (r *request) firstBy(most int, isDescending bool, valueAt func(position int
 	return ids
 }
 
-func (r *searchRequest) computeScores() {
-	if r.scores == nil {
-		r.scores = r.found.Scores(r.scorer)
-	}
-}
-
-func (r *searchRequest) reply(ids []index.ID) {
+func (r *searchRequest) reply(ids []index.ID, scores []float64) {
+	r.profile.begin("Loader")
+	r.profile.passed(len(ids))
 	parts := 1
 	for _, isThere := range []bool{r.hasScores, r.hasPayloads, r.hasSortKey, !r.hasNoContent} {
 		if isThere {
@@ -199,12 +235,16 @@ func (r *searchRequest) reply(ids []index.ID) {
 	needsDocument := func(p property) bool { return p.needsDocument }
 	needsDocuments := !r.hasNoContent && (r.returned == nil || slices.ContainsFunc(r.properties, needsDocument))
 	r.found.Each(ids, needsDocuments, func(position int, key []byte) bool {
-		r.replyHit(&hit{request: &r.request, id: ids[position], key: key}, parts)
+		var score float64
+		if r.hasScores {
+			score = scores[position]
+		}
+		r.replyHit(&hit{request: &r.request, id: ids[position], key: key}, score, parts)
 		return true
 	})
 }
 
-func (r *searchRequest) replyHit(h *hit, parts int) {
+func (r *searchRequest) replyHit(h *hit, score float64, parts int) {
 	// has also replies the name of a part, which only RESP3 has.
 	has := func(isThere bool, name string) bool {
 		if isThere && r.IsRESP3() {
@@ -218,8 +258,7 @@ func (r *searchRequest) replyHit(h *hit, parts int) {
 	}
 	r.Bulk(h.key)
 	if has(r.hasScores, "score") {
-		position, _ := slices.BinarySearch(r.found.Hits, h.id)
-		r.Double(r.scores[position])
+		r.Double(score)
 	}
 	if has(r.hasPayloads, "payload") {
 		replyValue(r, h.open().Value(r.definition.PayloadField))
@@ -260,5 +299,7 @@ func (r *searchRequest) replyContent(h *hit) {
 	if r.returned == nil {
 		content = h.content()
 	}
+	r.markup.apply(h, properties, r.returned != nil)
+	r.markup.apply(h, content, false)
 	replyValues(r, properties, content)
 }

@@ -9,13 +9,14 @@ import (
 
 // row is one result of FT.AGGREGATE on its way through the stages. It owns its memory.
 type row struct {
+	key     []byte       // of its document; a group has none
 	values  []expr.Value // by column
 	content []namedValue // of LOAD *
 	number  int          // in the order of arrival at a sortStage
 }
 
 func (r row) bytes() int {
-	bytes := 96
+	bytes := 128 + len(r.key)
 	for _, v := range r.values {
 		bytes += valueBytes(v)
 	}
@@ -112,7 +113,8 @@ func (s *sortStage) push(r row, out output) bool {
 	limit := s.limit()
 	if len(s.columns) == 0 {
 		isInPage := limit.offset <= r.number && r.number < limit.end()
-		return (!isInPage || out(r)) && s.arrived < limit.end()
+		// FT.HYBRID has few rows. All of them pass the earlier stages, so that its total is exact.
+		return (!isInPage || out(r)) && (s.arrived < limit.end() || s.request.isHybrid)
 	}
 	if r.number == 0 {
 		s.first = top[row]{engine: s.request.found, most: limit.end(), compare: s.compare, bytesOf: row.bytes}

@@ -147,10 +147,11 @@ func queryCommands() []Command {
 			Syntax: "index query [NOCONTENT] [VERBATIM] [NOSTOPWORDS] [WITHSCORES] [WITHPAYLOADS] [WITHSORTKEYS] " +
 				"[INKEYS one document] [INFIELDS one attribute] [RETURN one attribute] [SLOP slop:integer] [INORDER] " +
 				"[LANGUAGE language] [SCORER scorer] [SORTBY attribute [ASC | DESC]] " +
-				"[LIMIT first:integer count:integer] " + options,
+				"[SUMMARIZE [FIELDS one attribute] [FRAGS count:integer] [LEN count:integer] [SEPARATOR separator]] " +
+				"[HIGHLIGHT [FIELDS one attribute] [TAGS word word]] [LIMIT first:integer count:integer] " + options,
 			Summary: "Finds documents.",
 			Differences: "The result is never stale and never a part of the whole. TIMEOUT counts work, and gives an " +
-				"error. The hits of KNN are sorted by distance. HIGHLIGHT, SUMMARIZE and EXPLAINSCORE are refused.",
+				"error. The hits of KNN are sorted by distance. EXPLAINSCORE is refused.",
 		}},
 		{Run: aggregate, Spec: command.Spec{
 			Name: "ft.aggregate", Arity: -3, Class: command.Read, Flags: readFlags, Complexity: ofQuery,
@@ -161,7 +162,28 @@ func queryCommands() []Command {
 				"[WITHCURSOR [COUNT count:integer] [MAXIDLE idle-ms:integer]] " + options,
 			Summary: "Finds documents, and groups, computes and sorts their values.",
 			Differences: "A cursor lives on the node that has made it. In a transaction or a script, the first reply " +
-				"has all rows.",
+				"has all rows. The reducers HLL, HLL_SUM and COLLECT and the function matched_terms are refused.",
+		}},
+		{Run: hybrid, Spec: command.Spec{
+			Name: "ft.hybrid", Arity: -7, Class: command.Read, Flags: readFlags, Complexity: ofQuery,
+			Categories: command.CategoryRead,
+			Syntax: "index SEARCH query [SCORER scorer] [YIELD_SCORE_AS name] VSIM property vector-param " +
+				"[KNN two K count:integer | RANGE two RADIUS radius:double] [FILTER query] [YIELD_SCORE_AS name] " +
+				"[COMBINE <RRF | LINEAR> two WINDOW count:integer] [LOAD <* | one property>] " +
+				"[GROUPBY one property [REDUCE reducer one property [AS name]]] [APPLY expression AS name] " +
+				"[SORTBY one property | NOSORT] [FILTER expression] [LIMIT first:integer count:integer] " +
+				"[TIMEOUT timeout-ms:integer] [PARAMS two name param-value]",
+			Summary: "Joins the best hits of a query with the nearest vectors.",
+			Differences: "The result is always whole: TIMEOUT only adds a warning. The time is computed from steps. " +
+				"WITHCURSOR is refused.",
+		}},
+		{Run: runProfile, Spec: command.Spec{
+			Name: "ft.profile", Arity: -5, Class: command.Read, Flags: readFlags,
+			Complexity: "That of the query, and of each of its parts alone", Categories: command.CategoryRead,
+			Syntax:  "index <SEARCH | AGGREGATE | HYBRID> [LIMITED] QUERY query",
+			Summary: "Runs a query, and says where its work went.",
+			Differences: "Times are computed from steps, as for TIMEOUT. An iterator shows what its part of " +
+				"the query finds and costs alone.",
 		}},
 		{Run: tagValues, Spec: command.Spec{
 			Name: "ft.tagvals", Arity: 3, Class: command.Read, Flags: readFlags,
@@ -175,7 +197,7 @@ func queryCommands() []Command {
 			Syntax:     "<READ | DEL> index cursor:integer [COUNT count:integer]",
 			Summary:    "Returns more rows of FT.AGGREGATE, or drops the rest.",
 			Differences: "Only the user who has made a cursor can use it, with the same node, name of the index and " +
-				"protocol. Cursors count for maxmemory-clients. Each page repeats the total.",
+				"protocol. Cursors count for maxmemory-clients. Each page with rows repeats the total.",
 		}},
 	}
 }
@@ -215,5 +237,6 @@ func Samples() map[string][]string {
 		"timeout-ms": {"0", "1000"}, "name": {"p", "q"}, "param-value": {"b", "12"}, "dialect": {"1", "2", "2", "3"},
 		"property": {"@a", "@b", "@__key"}, "reducer": {"SUM", "TOLIST", "MAX", "COUNT_DISTINCT"},
 		"expression": {"1", "exists(@a)", "@b > 0", "upper(@__key)"}, "idle-ms": {"1000"},
+		"vector-param": {"$p", "$q"}, "radius": {"0.5", "100"},
 	}
 }

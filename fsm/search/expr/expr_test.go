@@ -112,7 +112,7 @@ split("1") < 2                     → Error converting string '' to number
 exists(@none) && @none > 1         → 0
 exists(@null) || @none             → 1
 exists(@n) + exists(lower(1))      → 2
-exists(@none + 1)                  → Could not find the value for a parameter name, consider using EXISTS if applicable for none
+exists(@s + 1)                     → Could not convert value to a number
 case(@n > 1, "big", @none)         → 'big'
 case("", @none, 2)                 → 2
 
