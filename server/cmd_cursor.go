@@ -1,13 +1,16 @@
 package server
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"redoubt/fsm"
 	"redoubt/fsm/search"
+	"redoubt/fsm/search/schema"
 	"redoubt/internal/bigbytes"
 	"redoubt/replica/batch"
 	"redoubt/resp"
@@ -16,8 +19,7 @@ import (
 // These commands open and read the cursors of cursor.go. The numbers and most texts are those of Redis Stack.
 
 const (
-	defaultPageRows = 1000
-	maxCursorIdle   = 300 * time.Second
+	maxCursorIdle = 300 * time.Second
 
 	errCursorID      = "Bad cursor ID"
 	errCursorCount   = "Bad value for COUNT"
@@ -43,13 +45,14 @@ func (c *conn) aggregate(cmd *servedCommand, args [][]byte) {
 	if c.isClosing() || c.hasHole {
 		return
 	}
+	f.Args = search.ForKeys(args)
 	c.add(cmd, f)
 	if !c.execute() {
 		return
 	}
 	if reply := c.batch.Reply; errorText(reply) == "" {
 		c.batch.Reply = nil // the cursor owns it now
-		c.batch.Reply = c.openCursor(reply, args[1], options)
+		c.batch.Reply = c.openCursor(reply, args, options)
 	}
 	c.queueReplies()
 	c.endBatch()
@@ -57,25 +60,55 @@ func (c *conn) aggregate(cmd *servedCommand, args [][]byte) {
 }
 
 // openCursor returns the first page of a reply, and keeps the others.
-func (c *conn) openCursor(reply, index []byte, options search.CursorOptions) (firstPage []byte) {
+func (c *conn) openCursor(reply []byte, args [][]byte, options search.CursorOptions) (firstPage []byte) {
 	if len(reply) > c.maxOutput { // it is not complete
 		return resp.AppendError(nil, errCursorMemory)
 	}
 	idle := cmp.Or(time.Duration(options.MaxIdleMs)*time.Millisecond, maxCursorIdle)
 	cu := &cursor{
-		user: c.user.Load(), index: string(index), proto: c.proto, maxIdle: min(idle, maxCursorIdle),
-		rest: parseAggregation(reply, c.proto), pageRows: cmp.Or(options.Count, defaultPageRows),
+		user: c.user.Load(), index: string(args[1]), proto: c.proto, maxIdle: min(idle, maxCursorIdle),
+		rest: parseAggregation(reply, c.proto), pageRows: cmp.Or(options.Count, search.DefaultPageRows),
 	}
-	if cu.rest.count <= cu.pageRows {
+	if cu.rest.hasKeys() {
+		for _, arg := range args {
+			cu.args = append(cu.args, bytes.Clone(arg))
+		}
+	} else if cu.rest.count < cu.pageRows {
 		return reply
 	}
 	c.socket.Detach()
 	c.countMemory()
-	page, _ := cu.nextPage(0)
-	if !c.server.keepCursor(cu, c.addr(), cap(reply)) {
+	page, isLast, errText := cu.nextPage(0, c.loaderOf(cu))
+	if errText != "" {
+		return resp.AppendError(nil, errText)
+	}
+	if !isLast && !c.server.keepCursor(cu, c.addr(), cap(reply)) {
 		return resp.AppendError(nil, errCursorMemory)
 	}
 	return c.appendPage(nil, page, cu.id)
+}
+
+// loaderOf returns the loader for one page. It reads as the user of the cursor, so the state checks the rights.
+func (c *conn) loaderOf(cu *cursor) loader {
+	reads, rowBytes := c.consistency(), 0
+	return func(keys [][]byte) (page aggregation, errText string) {
+		c.socket.Detach()
+		f := commandOf(0, "FT.AGGREGATE", search.ForPage(cu.args, keys)[1:]...)
+		f.User, f.Proto, f.NoTouch = cu.user, cu.proto, c.noTouch
+		b := batch.New()
+		b.Commands, b.Reads, b.MaxReplyBytes, b.IsAbandoned = []fsm.Command{f}, reads, c.maxOutput, c.isDead
+		reply := c.server.repliesTo(b)
+		reads = batch.ReadsLocal // the state is new enough now
+		if errText := errorText(reply); errText != "" {
+			return page, errText
+		}
+		if rowBytes+len(reply) > c.maxOutput || c.isDead() {
+			return page, errCursorMemory
+		}
+		page = parseAggregation(reply, cu.proto)
+		rowBytes += len(page.rows)
+		return page, ""
+	}
 }
 
 // appendPage appends a reply with the ID of the cursor that has the next page, or 0.
@@ -104,6 +137,8 @@ func ftCursor(c *conn, args [][]byte, dst []byte) []byte {
 		return resp.AppendError(dst, errCursorID)
 	case isWord(args[1], "read"):
 		return c.readCursor(id, args, dst)
+	case isWord(args[1], "gc") || isWord(args[1], "profile"):
+		return resp.AppendError(dst, schema.Unsupported("FT.CURSOR "+strings.ToUpper(string(args[1]))))
 	case !isWord(args[1], "del"):
 		return resp.AppendError(dst, errCursorAction)
 	case len(args) > 4:
@@ -129,7 +164,10 @@ func (c *conn) readCursor(id int64, args [][]byte, dst []byte) []byte {
 	if errText := c.refusalOfCursor(cu, args); errText != "" {
 		return resp.AppendError(dst, errText)
 	}
-	page, isLast := cu.nextPage(rows)
+	page, isLast, errText := cu.nextPage(rows, c.loaderOf(cu))
+	if errText != "" {
+		return resp.AppendError(dst, errText)
+	}
 	if isLast {
 		c.server.cursors.drop(cu)
 		id = 0

@@ -83,13 +83,13 @@ func TestAPageHasTheFormOfTheWholeReply(t *testing.T) {
 func TestACursorKeepsItsPlaceInAPipeline(t *testing.T) {
 	t.Parallel()
 	w := withNumbers(t, start(t, func(v *config.Settings) { v.SlowerThanMicros = 0 }), 1)
-	replies := w.do(t, "HSET n:1 n 1", sortedNumbers+" COUNT 1", "DEL n:1")
+	replies := w.do(t, "HSET n:1 n 1", sortedNumbers+" COUNT 1", "HSET n:2 n 2")
 	match := regexp.MustCompile(`(?s)^:1\r\n\*2\r\n.*:(\d+)\r\n:1\r\n$`).FindStringSubmatch(replies)
 	if match == nil {
 		t.Fatalf("the replies are %q", replies)
 	}
-	if numbers, _ := w.page(t, "FT.CURSOR READ numbers "+match[1]); numbers != "1" {
-		t.Errorf("the second page has %q, want the deleted document", numbers)
+	if numbers, _ := w.page(t, "FT.CURSOR READ numbers "+match[1]+" COUNT 9"); numbers != "1" {
+		t.Errorf("the second page has %q, want only the document from before the cursor", numbers)
 	}
 	awaitField(t, w, "INFO commandstats", "cmdstat_ft.aggregate:calls=1,", "cmdstat_ft.cursor:calls=1,")
 	awaitField(t, w, "SLOWLOG GET", "WITHCURSOR")
@@ -196,5 +196,67 @@ func TestNoCursorHasAPartOfItsResult(t *testing.T) {
 	for n := range 3 {
 		w.want(t, fmt.Sprintf("HSET n:%d text %s", n, strings.Repeat("x", 50_000)), ":1\r\n")
 	}
-	w.want(t, "FT.AGGREGATE numbers * LOAD * WITHCURSOR COUNT 1", "-"+errCursorMemory+"\r\n")
+	w.want(t, "FT.AGGREGATE numbers * LOAD * WITHCURSOR COUNT 2", "-"+errCursorMemory+"\r\n")
+	w.want(t, "FT.AGGREGATE numbers * LOAD * ADDSCORES WITHCURSOR COUNT 1", "-"+errCursorMemory+"\r\n")
+
+	_, id := w.page(t, "FT.AGGREGATE numbers * LOAD * WITHCURSOR COUNT 1")
+	w.want(t, "FT.CURSOR READ numbers "+id+" COUNT 2", "-"+errCursorMemory+"\r\n")
+	if numbers, _ := w.page(t, "FT.CURSOR READ numbers "+id+" COUNT 1"); numbers != "1" {
+		t.Errorf("after an error, the page has %q, want the second document", numbers)
+	}
+}
+
+// pages reads a cursor to its end.
+func (w *wire) pages(t *testing.T, id string) (pages []string) {
+	t.Helper()
+	for numbers := ""; id != "0"; {
+		numbers, id = w.page(t, "FT.CURSOR READ numbers "+id)
+		pages = append(pages, numbers)
+	}
+	return pages
+}
+
+func TestThePagesOfACursorAreTheWholeResult(t *testing.T) {
+	t.Parallel()
+	w := withNumbers(t, start(t, nil), 12)
+	for _, hello := range []string{"HELLO 2", "HELLO 3"} {
+		w.do(t, hello)
+		for _, rest := range []string{
+			"* LOAD *", "@n>2 DIALECT 2 LOAD 1 @n", "* FILTER @n%2==0", "* LOAD 1 @n LIMIT 2 7",
+			"* LOAD * SORTBY 2 @n DESC",
+			"* APPLY 0-@n AS m SORTBY 1 @m LIMIT 1 9 FILTER @n!=5 APPLY @n*2 AS n", "* LOAD 1 @n ADDSCORES",
+			"* APPLY @n%7 AS n GROUPBY 1 @n", "* INKEYS 4 n:1 n:3 n:5 n:7 LOAD 1 @n", "* FILTER @n>99",
+		} {
+			want, _ := w.page(t, "FT.AGGREGATE numbers "+rest+" WITHCURSOR")
+			first, id := w.page(t, "FT.AGGREGATE numbers "+rest+" WITHCURSOR COUNT 3")
+			if got := strings.TrimSpace(first + " " + strings.Join(w.pages(t, id), " ")); got != want {
+				t.Errorf("%s: the pages of %s have %q, want %q", hello, rest, got, want)
+			}
+		}
+	}
+}
+
+func TestACursorLoadsEachPageWhenItIsRead(t *testing.T) {
+	t.Parallel()
+	w := withNumbers(t, start(t, nil), 10)
+	_, id := w.page(t, "FT.AGGREGATE numbers @n<=50 DIALECT 2 LOAD * WITHCURSOR COUNT 2")
+	w.do(t, "DEL n:0 n:2 n:3 n:4", "HSET n:5 n 50", "HSET n:6 n 60", "HSET n:0 n 0", "HSET n:10 n 10",
+		"FT.DROPINDEX numbers", "FT.CREATE numbers PREFIX 1 n: SCHEMA n NUMERIC")
+	if got, want := strings.Join(w.pages(t, id), "|"), "50 7|8 9|"; got != want {
+		t.Errorf("the other pages are %q, want %q", got, want)
+	}
+}
+
+func TestAFullLastPageLeavesTheCursorOpen(t *testing.T) {
+	t.Parallel()
+	w := withNumbers(t, start(t, nil), 4)
+	for _, rest := range []string{
+		"LOAD * WITHCURSOR COUNT 4", "LOAD * WITHCURSOR COUNT 2", "GROUPBY 1 @n WITHCURSOR COUNT 2",
+	} {
+		numbers, id := w.page(t, "FT.AGGREGATE numbers * "+rest)
+		if numbers == "0 1" {
+			_, id = w.page(t, "FT.CURSOR READ numbers "+id)
+		}
+		w.want(t, "FT.CURSOR READ numbers "+id, "*2\r\n*1\r\n:0\r\n:0\r\n")
+	}
 }

@@ -5,15 +5,18 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
 	"sync"
 	"time"
 
+	"redoubt/internal/bigbytes"
 	"redoubt/raft"
 	"redoubt/resp"
 )
 
-// The state machine answers FT.AGGREGATE WITHCURSOR with all rows. A cursor keeps that reply on the node of the client,
-// and gives it out in pages. It belongs to no connection, because a pool may read it on another one.
+// The state machine answers FT.AGGREGATE WITHCURSOR with the keys of all rows or, if a row depends on several
+// documents, with the rows (fsm/search/cursor.go). A cursor keeps that reply on the node of the client, and gives it
+// out in pages. It belongs to no connection, because a pool may read it on another one.
 //
 // For maxmemory-clients, a cursor is a client of its own (conn_memory.go).
 
@@ -63,6 +66,25 @@ func cutLength(reply []byte) (length int, elements []byte) {
 	return int(n), elements
 }
 
+// hasKeys reports whether there is a key in the place of each row.
+func (a *aggregation) hasKeys() bool { return a.count > 0 && a.rows[0] == '$' }
+
+// keys returns those of a page that has them.
+func (a aggregation) keys() (keys [][]byte) {
+	for range a.count {
+		_, key := cutLength(nextReply(&a.rows))
+		keys = append(keys, key[:len(key)-len("\r\n")])
+	}
+	return keys
+}
+
+// withoutTotal returns a page whose total is 0. That is the only integer of the head.
+func (a aggregation) withoutTotal() aggregation {
+	before, total, _ := bytes.Cut(a.head, []byte(":"))
+	a.head = slices.Concat(before, []byte(":0"), bytes.TrimLeft(total, "0123456789"))
+	return a
+}
+
 // cutPage removes up to so many rows, and returns them.
 func (a *aggregation) cutPage(rows int) aggregation {
 	page := *a
@@ -82,6 +104,7 @@ type cursor struct {
 	user    uint64
 	index   string // as the client has named it
 	proto   int
+	args    [][]byte // of the FT.AGGREGATE, if the rest has keys
 	maxIdle time.Duration
 	buffers *Buffers
 	expiry  *time.Timer
@@ -91,15 +114,40 @@ type cursor struct {
 	pageRows int
 }
 
-// nextPage returns the next rows. Later pages have the same length. With 0, the length stays.
-func (cu *cursor) nextPage(rows int) (page aggregation, isLast bool) {
+// loader returns the rows for some keys, or the text of an error.
+type loader func(keys [][]byte) (page aggregation, errText string)
+
+// nextPage returns the next rows. Later pages have the same length. With 0, the length stays. As in Redis, only a page
+// that is not full is the last one. After an error, the same page can be read again.
+func (cu *cursor) nextPage(rows int, load loader) (page aggregation, isLast bool, errText string) {
 	cu.mu.Lock()
 	defer cu.mu.Unlock()
 	if rows > 0 {
 		cu.pageRows = rows
 	}
-	page = cu.rest.cutPage(cu.pageRows)
-	return page, cu.rest.count == 0
+	rest := cu.rest
+	if !rest.hasKeys() {
+		page = rest.cutPage(cu.pageRows)
+	} else {
+		page = aggregation{proto: rest.proto, head: rest.head}
+	}
+	for rest.hasKeys() && page.count < cu.pageRows { // some documents may be gone
+		more, errText := load(rest.cutPage(cu.pageRows - page.count).keys())
+		if errText != "" {
+			return page, false, errText
+		}
+		if page.count == 0 {
+			page.rows = more.rows
+		} else {
+			page.rows = bigbytes.Append(page.rows, more.rows)
+		}
+		page.count += more.count
+	}
+	cu.rest = rest
+	if page.count == 0 {
+		page = page.withoutTotal()
+	}
+	return page, page.count < cu.pageRows, ""
 }
 
 // cursors has those of a node. Any goroutine may use it.
@@ -112,7 +160,12 @@ type cursors struct {
 func (s *Server) keepCursor(cu *cursor, client string, replyBytes int) (isKept bool) {
 	cu.buffers = s.Buffers("a cursor of "+client, func() { s.cursors.drop(cu) })
 	// A small cursor counts too, because maxclients does not limit their number.
-	cu.buffers.Hold(smallClientBytes + replyBytes + len(cu.index))
+	heldBytes := smallClientBytes + replyBytes + len(cu.index)
+	for _, arg := range cu.args {
+		const headerBytes = 24
+		heldBytes += headerBytes + len(arg)
+	}
+	cu.buffers.Hold(heldBytes)
 	return s.cursors.add(cu, s.node.Recent().ID)
 }
 
