@@ -1,20 +1,23 @@
 package search
 
 import (
+	"iter"
 	"math"
 	"slices"
 	"strings"
 
 	"redoubt/fsm/search/expr"
 	"redoubt/fsm/search/index"
+	"redoubt/fsm/search/query"
 	"redoubt/fsm/search/schema"
 )
 
 // aggregateRequest is an FT.AGGREGATE. The hits become rows, which flow through the stages.
 type aggregateRequest struct {
 	request
-	hasScores, loadsAll bool
-	cursor              CursorOptions
+	hasScores, hasLoad, loadsAll bool
+	cursor                       CursorOptions
+	part                         cursorPart
 	// steps make the stages. They run after the query is parsed, because they may use its distances.
 	steps    []func()
 	lastSort *sortStage // of the rows since the last GROUPBY
@@ -26,88 +29,33 @@ type aggregateRequest struct {
 	total   int // rows before LIMIT
 }
 
-// source fills one column of the rows.
-type source struct {
-	property
-	column int
-}
-
-// columns has the names of the values of a row.
-type columns struct {
-	names    []string
-	position map[string]int
-}
-
-func newColumns() *columns { return &columns{position: map[string]int{}} }
-
-// add returns the position of a column, which may exist already.
-func (c *columns) add(name string) int {
-	if _, exists := c.position[name]; !exists {
-		c.position[name], c.names = len(c.names), append(c.names, name)
-	}
-	return c.position[name]
-}
-
-// CursorOptions are those of WITHCURSOR. The command always replies all rows, with the cursor 0. The node of the client
-// cuts that reply into pages, so that the state needs to know no cursor.
-type CursorOptions struct {
-	IsWanted  bool
-	Count     int // rows of a page; 0: the default
-	MaxIdleMs int // 0: the default
-}
-
-// CursorOptionsOf returns those of an FT.AGGREGATE. They are zero if an argument is wrong.
-func CursorOptionsOf(args [][]byte) (o CursorOptions) {
-	_ = schema.Try(func(c schema.Context) { // the execution replies the error
-		for a := (&schema.Args{Context: c, Rest: args[3:]}); a.HasMore(); {
-			switch {
-			case o.parse(a):
-			case a.OneOf("LOAD", "GROUPBY", "SORTBY", "PARAMS", "INKEYS", "INFIELDS") != "":
-				if !a.Option("*") {
-					a.List("")
-				}
-			case a.Option("REDUCE"):
-				a.Next("")
-				a.List("")
-			default:
-				a.OneOf("APPLY", "FILTER", "AS")
-				a.Next("")
-			}
-		}
-	})
-	return o
-}
-
-// parse returns false if the next argument is not WITHCURSOR.
-func (o *CursorOptions) parse(a *schema.Args) bool {
-	if !a.Option("WITHCURSOR") {
-		return false
-	}
-	o.IsWanted = true
-	for {
-		switch {
-		case a.Option("COUNT"):
-			o.Count = a.Int("COUNT", 1, math.MaxInt32)
-		case a.Option("MAXIDLE"):
-			o.MaxIdleMs = a.Int("MAXIDLE", 1, math.MaxInt32)
-		default:
-			return true
-		}
-	}
-}
-
 func aggregate(c Call) {
-	r := &aggregateRequest{request: newRequest(c), input: newColumns()}
-	r.columns = r.input
-	for a := argsFrom(c, 3); a.HasMore(); {
-		const stepBytes = 256
-		c.Allocate(stepBytes)
+	c, part := cutCursorPart(c)
+	r := newAggregateRequest(newRequest(c))
+	r.part = part
+	r.runQuery()()
+}
+
+func runAggregate(common request) (reply func()) { return newAggregateRequest(common).runQuery() }
+
+func newAggregateRequest(common request) *aggregateRequest {
+	input := newColumns()
+	return &aggregateRequest{request: common, input: input, columns: input}
+}
+
+// runQuery does all that may refuse the command.
+func (r *aggregateRequest) runQuery() (reply func()) {
+	for a := argsFrom(r, 3); a.HasMore(); {
 		r.parseOption(a)
+	}
+	r.RefuseIf(r.cursor.IsWanted && r.profile != nil, "FT.PROFILE does not support cursor")
+	if r.part.keys != nil {
+		r.filters = append(r.filters, &query.Node{Op: query.Keys, Keys: r.part.keys})
 	}
 	r.parseQuery()
 	var scores []float64
 	if r.hasScores {
-		r.addSource(property{name: "__score", of: func(h *hit) expr.Value {
+		r.addSource(property{name: scoreProperty, of: func(h *hit) expr.Value {
 			position, _ := slices.BinarySearch(r.found.Hits, h.id)
 			return expr.NumberOf(scores[position])
 		}})
@@ -115,20 +63,50 @@ func aggregate(c Call) {
 	for _, n := range r.query.Distances {
 		r.addSource(distanceProperty(n))
 	}
+	r.makeStages()
+	r.withTimeout(func() {
+		if r.hasScores {
+			r.profile.begin("Scorer")
+			scores = r.found.Scores(r.scorer)
+			r.profile.passed(len(scores))
+		}
+		switch ids := r.found.Hits; {
+		case r.part.keys != nil:
+			reply = r.runPage()
+		case r.part.mayReplyKeys && r.isWorthPages():
+			reply = r.runForKeys()
+		case r.query.Nearest != nil:
+			reply = r.runOn(r.nearestFirst(r.query.Nearest, len(ids)))
+		default:
+			reply = r.runOn(ids)
+		}
+	})
+	return reply
+}
+
+func (r *aggregateRequest) makeStages() {
 	for _, step := range r.steps {
 		step()
 	}
-	var rows []row
-	r.withTimeout(func() {
-		if r.hasScores {
-			scores = r.found.Scores(index.Scoring{Scorer: r.scorer, TanhFactor: 4})
-		}
-		rows = r.run()
-	})
-	r.reply(rows)
 }
 
 func (r *aggregateRequest) parseOption(a *schema.Args) {
+	if word := a.OneOf("HIGHLIGHT", "SUMMARIZE"); word != "" {
+		r.Refuse(word + " is not supported on FT.AGGREGATE")
+	}
+	switch {
+	case r.parseStep(a), r.cursor.parse(a):
+	case a.Option("ADDSCORES"):
+		r.hasScores = true
+	default:
+		r.request.parseOption(a)
+	}
+}
+
+// parseStep returns false if the next argument begins no step.
+func (r *aggregateRequest) parseStep(a *schema.Args) bool {
+	const stepBytes = 256
+	r.Allocate(stepBytes)
 	switch {
 	case a.Option("LOAD"):
 		r.parseLoad(a)
@@ -143,49 +121,16 @@ func (r *aggregateRequest) parseOption(a *schema.Args) {
 		r.parseSort(a)
 	case a.Option("LIMIT"):
 		r.sortStage().page = new(parsePage(a))
-	case a.Option("ADDSCORES"):
-		r.hasScores = true
-	case r.cursor.parse(a):
 	default:
-		r.request.parseOption(a)
+		return false
 	}
+	return true
 }
 
 func (r *aggregateRequest) addStage(s stage) { r.stages = append(r.stages, s) }
 
-func (r *aggregateRequest) addSource(p property) int {
-	r.sources = append(r.sources, source{p, r.input.add(p.name)})
-	return r.input.position[p.name]
-}
-
-// column returns the position of a property that a stage needs. A field of the index needs no LOAD.
-func (r *aggregateRequest) column(name string) int {
-	if position, exists := r.columns.position[name]; exists {
-		return position
-	}
-	f := r.field(name)
-	switch {
-	case r.columns != r.input:
-		r.Refuse("Property `" + schema.Quoted(name) + "` not loaded nor in pipeline")
-	case r.loadsAll && r.definition.IsJSON && (f == nil || !f.Has(schema.Sortable)): // as in Redis, it is missing
-		return r.input.add(name)
-	case f != nil && f.Type != schema.Geo && f.Type != schema.Embedding: // the row is shorter than the document
-		fromRow := func(h *hit) expr.Value { return r.found.SortValue(r.found.Row(h.id), f) }
-		return r.addSource(property{name: name, of: fromRow})
-	case f == nil && !r.loadsAll && name != index.KeyProperty:
-		r.Refuse("Property `" + schema.Quoted(name) + "` not loaded nor in schema")
-	}
-	return r.addSource(r.loaded(name))
-}
-
-func (r *aggregateRequest) columnsOf(names []string) (positions []int) {
-	for _, name := range names {
-		positions = append(positions, r.column(name))
-	}
-	return positions
-}
-
 func (r *aggregateRequest) parseLoad(a *schema.Args) {
+	r.hasLoad = true
 	if a.Option("*") {
 		r.loadsAll = true
 		return
@@ -194,13 +139,16 @@ func (r *aggregateRequest) parseLoad(a *schema.Args) {
 	r.steps = append(r.steps, func() {
 		r.RefuseIf(r.columns != r.input, "LOAD cannot be applied after projectors or reducers")
 		for _, p := range r.loadedList(list, "LOAD", "@") {
-			r.addSource(p)
+			r.load(p)
 		}
 	})
 }
 
 func (r *aggregateRequest) parseExpression(source []byte) *expr.Expression {
 	e, err := expr.Parse(r, source)
+	if err == nil {
+		err = e.Ambiguity()
+	}
 	if err != nil {
 		r.Refuse(err.Error())
 	}
@@ -208,6 +156,12 @@ func (r *aggregateRequest) parseExpression(source []byte) *expr.Expression {
 }
 
 func (r *aggregateRequest) bind(e *expr.Expression) boundExpression {
+	for _, name := range e.Properties() {
+		_, isThere := r.columns.position[name]
+		if f := r.field(name); !isThere && r.loadsAll && r.definition.IsJSON && (f == nil || !f.Has(schema.Sortable)) {
+			r.Refuse(notInPipeline(name)) // as in Redis, LOAD * gives only the text of the document
+		}
+	}
 	return boundExpression{e, newInputs(r.columnsOf(e.Properties()))}
 }
 
@@ -219,6 +173,7 @@ func (r *aggregateRequest) parseApply(a *schema.Args) {
 	}
 	r.steps = append(r.steps, func() {
 		bound := r.bind(e)
+		delete(r.columns.isImplicit, name)
 		r.addStage(&applyStage{r, bound, r.columns.add(name)})
 	})
 }
@@ -286,47 +241,74 @@ func (r *aggregateRequest) sortStage() *sortStage {
 }
 
 func (r *aggregateRequest) parseSort(a *schema.Args) {
-	s := r.sortStage()
-	r.RefuseIf(s.names != nil, "Multiple SORTBY steps are not allowed. Sort multiple fields in a single step")
+	r.RefuseIf(r.lastSort != nil && r.lastSort.names != nil,
+		"Multiple SORTBY steps are not allowed. Sort multiple fields in a single step")
 	for list := (&schema.Args{Context: r, Rest: a.List("SORTBY")}); list.HasMore(); {
+		s := r.sortStage() // SORTBY 0 makes none, so it does not limit the rows
 		s.names = append(s.names, strings.TrimPrefix(list.String("SORTBY"), "@"))
 		s.areDescending = append(s.areDescending, list.OneOf("ASC", "DESC") == "DESC")
 	}
 	if a.Option("MAX") {
 		if most := a.Int("MAX", 0, math.MaxInt); most > 0 {
-			s.page = &page{count: most}
+			s := r.sortStage()
+			s.page = &page{s.limit().offset, most}
 		}
 	}
 }
 
-// run returns the rows that leave the last stage.
-func (r *aggregateRequest) run() (rows []row) {
-	outputs := make([]output, len(r.stages)+1)
-	outputs[len(r.stages)] = func(last row) bool {
+// runOn runs all stages on some hits.
+func (r *aggregateRequest) runOn(ids []index.ID) (reply func()) {
+	rows := r.collect(len(ids), r.hitsOf(ids))
+	return func() { r.reply(rows) }
+}
+
+// hitsOf returns hits, after it has read the cold documents that their rows need.
+func (r *aggregateRequest) hitsOf(ids []index.ID) iter.Seq[*hit] {
+	return func(yield func(*hit) bool) {
+		r.found.Each(ids, r.needsDocuments(), func(position int, key []byte) bool {
+			return yield(&hit{request: &r.request, id: ids[position], key: key})
+		})
+	}
+}
+
+func (r *aggregateRequest) needsDocuments() bool {
+	return r.loadsAll || slices.ContainsFunc(r.sources, func(s source) bool { return s.needsDocument })
+}
+
+// collect returns the rows that leave the last stage.
+func (r *aggregateRequest) collect(count int, hits iter.Seq[*hit]) (rows []row) {
+	r.run(count, hits, func(last row) bool {
 		r.found.Allocate(last.bytes())
 		rows = append(rows, last)
 		return true
-	}
-	for i, s := range slices.Backward(r.stages) {
+	})
+	return rows
+}
+
+// run lets so many hits flow through the stages.
+func (r *aggregateRequest) run(count int, hits iter.Seq[*hit], last output) {
+	r.profile.begin("Loader")
+	stages := r.profile.watched(r.stages)
+	outputs := make([]output, len(stages)+1)
+	outputs[len(stages)] = last
+	for i, s := range slices.Backward(stages) {
 		outputs[i] = func(in row) bool { return s.push(in, outputs[i+1]) }
 	}
-	ids := r.found.Hits
-	if n := r.query.Nearest; n != nil {
-		ids = r.firstBy(len(ids), false, func(position int) expr.Value { return r.distance(n, ids[position]) })
+	r.total = count
+	for h := range hits {
+		r.profile.passed(1)
+		if !outputs[0](r.rowOf(h)) {
+			break
+		}
 	}
-	r.total = len(ids)
-	needsDocuments := r.loadsAll || slices.ContainsFunc(r.sources, func(s source) bool { return s.needsDocument })
-	r.found.Each(ids, needsDocuments, func(position int, key []byte) bool {
-		return outputs[0](r.rowOf(&hit{request: &r.request, id: ids[position], key: key}))
-	})
-	for i, s := range r.stages {
+	for i, s := range stages {
 		s.end(outputs[i+1])
 	}
-	return rows
 }
 
 func (r *aggregateRequest) rowOf(h *hit) row {
 	result := r.newRow(r.input)
+	result.key = h.key
 	for _, s := range r.sources {
 		result.values[s.column] = owned(r.found, s.of(h))
 	}
@@ -350,20 +332,29 @@ func (r *aggregateRequest) reply(rows []row) {
 		r.Array(2)
 	}
 	beginResults(r, r.total, len(rows), 1)
+	r.eachShown(rows, r.replyRow)
+	if r.cursor.IsWanted {
+		r.Int(0)
+	}
+}
+
+// eachShown calls reply with the values of each row.
+func (r *aggregateRequest) eachShown(rows []row, reply func(properties, content []namedValue)) {
 	names := make([][]byte, len(r.columns.names))
 	for i, name := range r.columns.names {
-		names[i] = []byte(name)
+		if r.columns.position[name] == i {
+			names[i] = []byte(name)
+		}
 	}
 	var properties []namedValue
 	for _, row := range rows {
 		properties = properties[:0]
 		for i, v := range row.values {
-			properties = append(properties, namedValue{names[i], v})
+			if names[i] != nil {
+				properties = append(properties, namedValue{names[i], v})
+			}
 		}
-		r.replyRow(properties, row.content)
-	}
-	if r.cursor.IsWanted {
-		r.Int(0)
+		reply(properties, row.content)
 	}
 }
 

@@ -9,13 +9,14 @@ import (
 
 // row is one result of FT.AGGREGATE on its way through the stages. It owns its memory.
 type row struct {
+	key     []byte       // of its document; a group has none
 	values  []expr.Value // by column
 	content []namedValue // of LOAD *
 	number  int          // in the order of arrival at a sortStage
 }
 
 func (r row) bytes() int {
-	bytes := 96
+	bytes := 128 + len(r.key)
 	for _, v := range r.values {
 		bytes += valueBytes(v)
 	}
@@ -112,7 +113,8 @@ func (s *sortStage) push(r row, out output) bool {
 	limit := s.limit()
 	if len(s.columns) == 0 {
 		isInPage := limit.offset <= r.number && r.number < limit.end()
-		return (!isInPage || out(r)) && s.arrived < limit.end()
+		// FT.HYBRID has few rows. All of them pass the earlier stages, so that its total is exact.
+		return (!isInPage || out(r)) && (s.arrived < limit.end() || s.request.isHybrid)
 	}
 	if r.number == 0 {
 		s.first = top[row]{engine: s.request.found, most: limit.end(), compare: s.compare, bytesOf: row.bytes}
@@ -128,6 +130,9 @@ func (s *sortStage) compare(a, b row) int {
 		if order := compareForSort(a.values[column], b.values[column], s.areDescending[i]); order != 0 {
 			return order
 		}
+	}
+	if s.areDescending[len(s.columns)-1] { // as in Redis
+		return cmp.Compare(b.number, a.number)
 	}
 	return cmp.Compare(a.number, b.number)
 }
@@ -173,8 +178,8 @@ func (s *groupStage) push(r row, _ output) bool {
 	keys := make([]expr.Value, len(s.keys))
 	for i, column := range s.keys {
 		keys[i] = r.values[column]
-		if keys[i].Kind == expr.Missing {
-			keys[i].Kind = expr.Null
+		if keys[i].Kind == expr.Missing || keys[i].Kind == expr.List && len(keys[i].List) == 0 {
+			keys[i] = expr.Value{Kind: expr.Null}
 		}
 	}
 	s.addToGroups(r, keys)
