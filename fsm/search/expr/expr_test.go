@@ -72,8 +72,7 @@ const examples = `
 -2 ^ 2                             → 4
 @n - -1e1                          → 17
 -7 % 4 + 5.5 % 2                   → -1.5
-1 / 0                              → inf
--1 / 0                             → -inf
+1 / 0                              → nan
 0 / 0                              → nan
 inf - inf                          → nan
 -inf                               → -inf

@@ -38,7 +38,7 @@ var operators = map[string]*operator{
 	"+":  {sumPrecedence, arithmetic(func(_ Counter, a, b float64) float64 { return a + b })},
 	"-":  {sumPrecedence, arithmetic(func(_ Counter, a, b float64) float64 { return a - b })},
 	"*":  {productPrecedence, arithmetic(func(_ Counter, a, b float64) float64 { return a * b })},
-	"/":  {productPrecedence, arithmetic(func(_ Counter, a, b float64) float64 { return a / b })},
+	"/":  {productPrecedence, arithmetic(quotient)},
 	"%":  {productPrecedence, arithmetic(remainder)},
 	"^":  {powerPrecedence, arithmetic(power)},
 }
@@ -106,6 +106,14 @@ func arithmetic(calculate func(c Counter, a, b float64) float64) operation {
 		}
 		return NumberOf(calculate(c, a, b)), nil
 	}
+}
+
+// As in Redis Stack, a division by zero has no result, and not an infinite one.
+func quotient(_ Counter, a, b float64) float64 {
+	if b == 0 {
+		return math.NaN()
+	}
+	return a / b
 }
 
 func remainder(c Counter, a, b float64) float64 {
