@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -63,5 +64,25 @@ func TestAnIntersectionSkipsTheBlocksOfACommonWord(t *testing.T) {
 	many, reply := stepsOfSearch(t, withHashes(s, 10_000), "all word7", "LIMIT", "0", "0")
 	if many > few*3/2 || reply != "*1\r\n:1\r\n" {
 		t.Errorf("ten times the documents take %d steps instead of %d, and give %q", many, few, reply)
+	}
+}
+
+func TestScorersOfRedis8(t *testing.T) {
+	s := storeWith(t, newest(Config{}), "FT.CREATE i PAYLOAD_FIELD p SCHEMA t TEXT NOSTEM", "HSET a t x.x.y p ab",
+		"HSET b t x.y.y p ac", "HSET c t z p abc")
+	const twice, once = 0.5981864372218454, 0.4208172029293214 // by BM25, for two of three documents with 7 words
+	for options, want := range map[string]string{
+		"x SCORER BM25STD":            fmt.Sprintf("[2 a %v b %v]", twice, once),
+		"x SCORER BM25STD.NORM":       fmt.Sprintf("[2 a 1 b %v]", once/twice),
+		"x SCORER BM25STD.TANH":       fmt.Sprintf("[2 a %v b %v]", math.Tanh(twice/4), math.Tanh(once/4)),
+		"* SCORER HAMMING PAYLOAD ac": "[3 b 1 a 0.5 c 0]",
+		"x EXPLAINSCORE LIMIT 0 1": fmt.Sprintf("[2 a [%v [BM25STD: the sum of the words, or 1 without words, times the factor 1.00 "+
+			"of the document [x: 0.60 = weight 1.00 * score for frequency 2.00, length 3, 2 of 3 documents]]]]", twice),
+	} {
+		reply := s.ReadBatch(commandsOf("FT.SEARCH i "+options+" NOCONTENT WITHSCORES"), 1, nil)
+		sixDigits := regexp.MustCompile(`(\.\d{6})\d+`)
+		if got := fmt.Sprint(decodeReply(reply)); sixDigits.ReplaceAllString(got, "$1") != sixDigits.ReplaceAllString(want, "$1") {
+			t.Errorf("%s:\n got %s\nwant %s", options, got, want)
+		}
 	}
 }

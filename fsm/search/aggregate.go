@@ -67,7 +67,7 @@ func (r *aggregateRequest) runQuery() (reply func()) {
 	r.withTimeout(func() {
 		if r.hasScores {
 			r.profile.begin("Scorer")
-			scores = r.found.Scores(r.scorer)
+			scores = r.found.Scores(r.scoring)
 			r.profile.passed(len(scores))
 		}
 		switch ids := r.found.Hits; {

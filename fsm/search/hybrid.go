@@ -123,7 +123,7 @@ func (r *hybridRequest) fuse() (all []*fused) {
 	}
 	r.find()
 	r.profile.begin("Sorter")
-	best, scores := r.bestByScore(r.window)
+	best, scores := r.found.Best(r.scoring, r.window)
 	add(textSide, &r.request, best, func(position int) float64 { return scores[position] })
 
 	r.vectors.find()

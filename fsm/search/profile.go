@@ -246,7 +246,7 @@ func typeOf(n *query.Node) pairs {
 		return pairs{"Type", map[query.Op]string{
 			query.All: "WILDCARD", query.And: "INTERSECT", query.Not: "NOT", query.Optional: "OPTIONAL",
 			query.Radius: "GEO", query.VectorRange: "METRIC - VECTOR DISTANCE", query.Missing: "MISSING",
-			query.Keys: "ID-LIST",
+			query.Keys: "ID-LIST", query.Shape: "GEO-SHAPE",
 		}[n.Op]}
 	}
 }

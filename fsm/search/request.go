@@ -20,8 +20,7 @@ type request struct {
 	definition *schema.Definition
 	options    query.Options
 	filters    []*query.Node
-	scorer     index.Scorer
-	payload    []byte // for the scorer
+	scoring    index.Scoring
 	timeoutMs  int
 	isHybrid   bool
 	profile    *profile // nil outside of FT.PROFILE
@@ -33,7 +32,7 @@ type request struct {
 func newRequest(c Call) request {
 	d, usual := queried(c), defaultsOf(c)
 	return request{
-		Call: c, definition: d, scorer: usual.scorer,
+		Call: c, definition: d, scoring: index.Scoring{Scorer: usual.scorer, TanhFactor: 4},
 		options: query.Options{
 			Dialect: usual.dialect, Language: d.Language, Slop: query.AnySlop,
 			SynonymsOf: func(word []byte) (groups, others []string) { return c.Indexes().SynonymsOf(d, word) },
@@ -75,7 +74,7 @@ func (r *request) parseOption(a *schema.Args) {
 	case a.Option("SCORER"):
 		r.parseScorer(a.Next("SCORER"))
 	case a.Option("PAYLOAD"):
-		r.payload = a.Next("PAYLOAD")
+		r.scoring.Payload = a.Next("PAYLOAD")
 	case a.Option("TIMEOUT"):
 		r.timeoutMs = a.Int("TIMEOUT", 0, math.MaxInt)
 	case a.Option("FORMAT"):
@@ -116,7 +115,7 @@ func (r *request) parseInFields(names [][]byte) {
 func (r *request) parseScorer(name []byte) {
 	i := slices.IndexFunc(index.Scorers, func(s index.Scorer) bool { return command.OptionIs(name, string(s)) })
 	r.RefuseIf(i < 0, schema.Unsupported("the scorer "+schema.Quoted(name)))
-	r.scorer = index.Scorers[i]
+	r.scoring.Scorer = index.Scorers[i]
 }
 
 // field returns nil if the index has no such field.

@@ -18,6 +18,7 @@ type searchRequest struct {
 	request
 	page
 	hasNoContent                       bool
+	explainsScores                     bool
 	hasScores, hasPayloads, hasSortKey bool
 	returned                           [][]byte // nil: the whole document
 	sortBy                             string
@@ -59,6 +60,7 @@ func runSearch(common request) (reply func()) {
 	for a := argsFrom(r, 3); a.HasMore(); {
 		r.parseOption(a)
 	}
+	r.RefuseIf(r.explainsScores && !r.hasScores, "EXPLAINSCORE must be accompanied with WITHSCORES")
 	r.parseQuery()
 	r.chooseOrder()
 	r.chooseProperties()
@@ -89,6 +91,8 @@ func (r *searchRequest) parseOption(a *schema.Args) {
 		r.hasNoContent = true
 	case a.Option("WITHSCORES"):
 		r.hasScores = true
+	case a.Option("EXPLAINSCORE"):
+		r.explainsScores = true
 	case a.Option("WITHPAYLOADS"):
 		r.hasPayloads = true
 	case a.Option("WITHSORTKEYS"):
@@ -160,10 +164,8 @@ func (r *searchRequest) first(most int) (ids []index.ID, scores []float64) {
 	switch f := r.field(r.sortBy); {
 	case most == 0:
 		return nil, nil
-	case r.sortValue == nil && !r.hasScores && r.found.HasEqualScores(r.scorer):
-		return hits[:min(most, len(hits))], nil
 	case r.sortValue == nil:
-		return r.bestByScore(most)
+		return r.found.Best(r.scoring, most)
 	case f != nil:
 		ids, isSorted = r.found.FirstByNumber(f, r.isDescending, most)
 	}
@@ -171,16 +173,9 @@ func (r *searchRequest) first(most int) (ids []index.ID, scores []float64) {
 		ids = r.firstBy(most, r.isDescending, func(position int) expr.Value { return r.sortValue(hits[position]) })
 	}
 	if r.hasScores {
-		scores = r.pick(r.found.Scores(r.scorer), ids)
+		scores = r.pick(r.found.Scores(r.scoring), ids)
 	}
 	return ids, scores
-}
-
-// bestByScore returns the hits with the highest scores, and these scores. Of equal ones, the older comes first.
-func (r *request) bestByScore(most int) (ids []index.ID, scores []float64) {
-	all := r.found.Scores(r.scorer)
-	ids = r.firstBy(most, false, func(position int) expr.Value { return expr.NumberOf(-all[position]) })
-	return ids, r.pick(all, ids)
 }
 
 // pick takes the scores of all hits, and returns those of some.
@@ -231,12 +226,20 @@ func (r *searchRequest) reply(ids []index.ID, scores []float64) {
 			parts++
 		}
 	}
+	var reasons map[index.ID][]string
+	if r.explainsScores {
+		reasons = r.found.Explain(r.scoring, ids)
+	}
 	beginResults(r, len(r.found.Hits), len(ids), parts)
 	needsDocument := func(p property) bool { return p.needsDocument }
 	needsDocuments := !r.hasNoContent && (r.returned == nil || slices.ContainsFunc(r.properties, needsDocument))
 	r.found.Each(ids, needsDocuments, func(position int, key []byte) bool {
-		var score float64
-		if r.hasScores {
+		var score any
+		switch {
+		case r.explainsScores:
+			lines := reasons[ids[position]]
+			score = []any{scores[position], []any{lines[0], lines[1:]}}
+		case r.hasScores:
 			score = scores[position]
 		}
 		r.replyHit(&hit{request: &r.request, id: ids[position], key: key}, score, parts)
@@ -244,7 +247,7 @@ func (r *searchRequest) reply(ids []index.ID, scores []float64) {
 	})
 }
 
-func (r *searchRequest) replyHit(h *hit, score float64, parts int) {
+func (r *searchRequest) replyHit(h *hit, score any, parts int) {
 	// has also replies the name of a part, which only RESP3 has.
 	has := func(isThere bool, name string) bool {
 		if isThere && r.IsRESP3() {
@@ -258,7 +261,7 @@ func (r *searchRequest) replyHit(h *hit, score float64, parts int) {
 	}
 	r.Bulk(h.key)
 	if has(r.hasScores, "score") {
-		r.Double(score)
+		replyTree(r, score)
 	}
 	if has(r.hasPayloads, "payload") {
 		replyValue(r, h.open().Value(r.definition.PayloadField))

@@ -146,14 +146,14 @@ func queryCommands() []Command {
 		{Run: search, Spec: command.Spec{
 			Name: "ft.search", Arity: -3, Class: command.Read, Flags: readFlags, Complexity: ofQuery,
 			Categories: command.CategoryRead,
-			Syntax: "index query [NOCONTENT] [VERBATIM] [NOSTOPWORDS] [WITHSCORES] [WITHPAYLOADS] [WITHSORTKEYS] " +
+			Syntax: "index query [NOCONTENT] [VERBATIM] [NOSTOPWORDS] [WITHSCORES [EXPLAINSCORE]] [WITHPAYLOADS] [WITHSORTKEYS] " +
 				"[INKEYS one document] [INFIELDS one attribute] [RETURN one attribute] [SLOP slop:integer] [INORDER] " +
 				"[LANGUAGE language] [SCORER scorer] [SORTBY attribute [ASC | DESC]] " +
 				"[SUMMARIZE [FIELDS one attribute] [FRAGS count:integer] [LEN count:integer] [SEPARATOR separator]] " +
 				"[HIGHLIGHT [FIELDS one attribute] [TAGS word word]] [LIMIT first:integer count:integer] " + options,
 			Summary: "Finds documents.",
 			Differences: "The result is never stale and never a part of the whole. TIMEOUT counts work, and gives an " +
-				"error. The hits of KNN are sorted by distance. EXPLAINSCORE is refused.",
+				"error. The hits of KNN are sorted by distance. EXPLAINSCORE has other texts.",
 		}},
 		{Run: aggregate, Spec: command.Spec{
 			Name: "ft.aggregate", Arity: -3, Class: command.Read, Flags: readFlags, Complexity: ofQuery,

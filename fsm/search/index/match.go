@@ -30,6 +30,7 @@ type termSet struct {
 	filter func(term []byte) bool // nil: all pass
 	stem   []byte
 
+	text   []byte // as the query has it
 	weight float64
 	fresh  []frequency // of the stale documents
 }
@@ -62,7 +63,7 @@ func (s *Search) prepare(q *query.Node, weight float64) *node {
 		n.children = append(n.children, s.prepare(child, weight))
 	}
 	for _, set := range n.sets {
-		set.weight = weight
+		set.text, set.weight = q.Text, weight
 		if weight > 0 && isText(set.fields) {
 			s.scored = append(s.scored, set)
 		}
@@ -71,7 +72,7 @@ func (s *Search) prepare(q *query.Node, weight float64) *node {
 		n.vectors = s.vectorSearchOf(q)
 	}
 	if q.Op == query.Keys {
-		n.keys = map[string]bool{}
+		n.keys, s.hasKeys = map[string]bool{}, true
 		for _, key := range q.Keys {
 			s.Allocate(64 + len(key))
 			n.keys[string(key)] = true

@@ -3,6 +3,7 @@ package index
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/search/partition"
@@ -175,7 +176,9 @@ func (v *vectorSearch) within(a among, radius float64) (kept []ID) {
 			add(&unsure, c.ID)
 		}
 	})
-	if v.field.Vector.IsHNSW {
+	if v.field.Vector.IsHNSW && v.hasKeys && !a.isAll { // the page of a cursor must lose none of its keys
+		kept, unsure = nil, slices.Clone(a.ids)
+	} else if v.field.Vector.IsHNSW {
 		p, _ := v.partitionsOf(v.field)
 		reach := radius + math.Abs(radius)*cmp.Or(v.node.Epsilon, v.field.Vector.Epsilon)
 		p.Within(v.request(a), radius, reach, func(id uint64) { add(&unsure, id) })

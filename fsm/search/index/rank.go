@@ -2,6 +2,7 @@ package index
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 
@@ -35,6 +36,30 @@ func (s *Search) Best(by Scoring, most int) (ids []ID, scores []float64) {
 		bestIDs[i], scores = ids[position], append(scores, all[position])
 	}
 	return bestIDs, by.normalized(scores)
+}
+
+// Explain returns a summary of the score of some hits, and then a line for each of their words.
+func (s *Search) Explain(by Scoring, ids []ID) map[ID][]string {
+	const lineSteps, lineBytes = 10, 256
+	r, lines := s.rankingBy(by), map[ID][]string{}
+	s.Allocate(lineBytes * len(ids))
+	ids = s.sorted(slices.Clone(ids))
+	for i, length := range s.lengths(ids) {
+		s.Count(lineSteps + len(r.words))
+		own := []string{fmt.Sprintf("%s: the sum of the words, or 1 without words, times the factor %.2f of the document",
+			by.Scorer, r.factor(ids[i]))}
+		for _, w := range r.words {
+			if at, has := slices.BinarySearch(w.ids, ids[i]); has {
+				s.Count(lineSteps)
+				s.Allocate(lineBytes)
+				own = append(own, fmt.Sprintf("%.100s: %.2f = weight %.2f * score for frequency %.2f, length %d, %d of %d documents",
+					w.text, w.weight*w.score(w.frequencies[at], float64(length)), w.weight, w.frequencies[at], length,
+					w.documents, s.documents))
+			}
+		}
+		lines[ids[i]] = own
+	}
+	return lines
 }
 
 // highest returns the positions of the highest values in their order. Of equal ones, the first wins.
@@ -74,6 +99,8 @@ type ranking struct {
 
 // word is a termSet within the hits.
 type word struct {
+	text        []byte
+	documents   int  // that have it, also beyond the hits
 	ids         []ID // ascending
 	frequencies []float64
 	weight      float64
@@ -97,7 +124,7 @@ func (s *Search) rankingBy(by Scoring) *ranking {
 
 func (r *ranking) addWord(set *termSet) {
 	const logarithmSteps, postingsPerStep = 20, 32
-	w, sums, blocks := word{weight: set.weight}, r.sums, 0
+	w, sums, blocks := word{text: set.text, weight: set.weight}, r.sums, 0
 	r.eachRange(set, func(_ *schema.Field, from, to int) { blocks += to - from })
 	w.ids = grown(r.Allocate, w.ids, min(blocks*maxBlockBytes, len(r.Hits)), idSize)
 	documents, isOneList, last := len(set.fresh), true, ID(0)
@@ -136,6 +163,7 @@ func (r *ranking) addWord(set *termSet) {
 		position, _ := r.hits.position(id)
 		w.frequencies[i], sums[position] = sums[position], 0
 	}
+	w.documents = documents
 	r.words = append(r.words, w)
 }
 

@@ -18,7 +18,8 @@ type Search struct {
 
 	scored    []*termSet
 	vectors   map[*query.Node]*vectorSearch
-	lastField int // the highest number of a field that the query uses
+	hasKeys   bool // the query lists them
+	lastField int  // the highest number of a field that the query uses
 
 	stale            []ID // what the index says of these does not count
 	fresh            map[ID]freshHit
