@@ -183,6 +183,14 @@ func (c *searchCall) DB() int               { return c.db }
 func (c *searchCall) Steps() int64          { return c.store.meter.progress() }
 func (c *searchCall) Random() uint64        { return c.random() }
 
+func (c *searchCall) Defaults() search.Defaults {
+	s := c.store
+	return search.Defaults{
+		Dialect: s.limit(searchDialect), Scorer: index.Scorer(s.settings.text(searchScorer)),
+		TimeoutMs: s.limit(searchTimeout), TanhFactor: s.limit(searchTanhFactor),
+	}
+}
+
 func (c *searchCall) MayRead(prefixes []string) bool { return c.mayAccess(prefixes, acl.Read) }
 func (c *searchCall) MayDelete(prefixes []string) bool {
 	return c.mayAccess(prefixes, acl.Read|acl.Write)

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/search"
 	"redoubt/resp"
 )
 
@@ -47,10 +48,14 @@ const (
 	maxRewrite        = 23 // only in stored data; it has no name and no effect
 	fieldExpiryPaused = 24 // 1: fields neither expire nor are evicted, because the disks are short
 	maxOnDisk         = 25 // like maxRewrite
+	searchDialect     = 26
+	searchScorer      = 27
+	searchTimeout     = 28 // in ms
+	searchTanhFactor  = 29
 )
 
 // settingCount is the number of settings. A new one comes last.
-const settingCount = 26
+const settingCount = 30
 
 // hashedSettings are those in Hash. The others are limits. A node keeps them for the time when it leads, and
 // skips one that it does not know.
@@ -59,6 +64,12 @@ var hashedSettings = [...]uint8{
 	streamNodeEntries, hllMaxSparseBytes, maxMemory, maxMemoryPolicy, notifyEvents, aclPubsubDefault, importMode,
 	setMaxEntries, setMaxValue, lfuLogFactor, lfuDecayTime,
 }
+
+// searchSettings change, and are in Hash, only from levelSearchSettings on. An older member would skip them, and give
+// other answers.
+var searchSettings = [...]uint8{searchDialect, searchScorer, searchTimeout, searchTanhFactor}
+
+const levelSearchSettings = 7
 
 // settingForm is the text format of a value.
 type settingForm uint8
@@ -71,6 +82,7 @@ const (
 	policy
 	channels
 	yesOrNo
+	scorerName
 )
 
 // settingRows define the names and the valid values of the settings. alias is the name of the
@@ -108,6 +120,10 @@ var settingRows = [settingCount]struct {
 	maxRewrite:        {},
 	fieldExpiryPaused: {"field-expiry-paused", "", 0, number, 0, 1},
 	maxOnDisk:         {},
+	searchDialect:     {"search-default-dialect", "", 1, number, 1, 4},
+	searchScorer:      {"search-default-scorer", "", 0, scorerName, 0, math.MaxInt64},
+	searchTimeout:     {"search-timeout", "", 0, number, 0, math.MaxInt64},
+	searchTanhFactor:  {"search-bm25std-tanh-factor", "", 4, number, 1, 10_000},
 }
 
 // automatic is the value auto of a memoryLimit. The limit then follows from other settings.
@@ -115,9 +131,10 @@ const automatic = -1
 
 // settingWords are the values of settings that have a few, by number.
 var settingWords = map[settingForm][]string{
-	policy:   policyNames(),
-	channels: {0: "resetchannels", 1: "allchannels"},
-	yesOrNo:  {0: "no", 1: "yes"},
+	policy:     policyNames(),
+	channels:   {0: "resetchannels", 1: "allchannels"},
+	yesOrNo:    {0: "no", 1: "yes"},
+	scorerName: search.DefaultScorers,
 }
 
 func defaultSettings() (s Settings) {
@@ -269,6 +286,9 @@ func setSettings(c *call) {
 		}
 		seen[name], pairs = true, pairs[2:]
 	}
+	for _, i := range searchSettings {
+		c.refuseIf(changed[i] != defaults[i] && c.store.level < levelSearchSettings, resp.ErrLevel)
+	}
 	mayEvict := isOfDisks && c.store.EvictsForDisks()
 	if c.user == acl.Node && !mayEvict {
 		c.store.keepAboveData(&changed, maxMemoryOfNodes, c.store.MemoryBytes())
@@ -308,9 +328,9 @@ func parseSetting(setting int, text string) (n int64, why string) {
 			return 0, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
 		}
 		return int64(classes), ""
-	case policy, channels, yesOrNo:
+	case policy, channels, yesOrNo, scorerName:
 		words := settingWords[row.form]
-		if i := slices.Index(words, strings.ToLower(text)); i >= 0 {
+		if i := slices.IndexFunc(words, func(word string) bool { return strings.EqualFold(word, text) }); i >= 0 {
 			return int64(i), ""
 		}
 		return 0, errOneOf + strings.Join(words, ", ")

@@ -102,6 +102,11 @@ func (s *state) Hash() uint64 {
 	for _, setting := range hashedSettings {
 		h = fold(h, s.settings[setting])
 	}
+	if s.level >= levelSearchSettings {
+		for _, setting := range searchSettings {
+			h = fold(h, s.settings[setting])
+		}
+	}
 	for _, version := range s.swapped {
 		h = fold(h, version)
 	}

@@ -126,7 +126,10 @@ func (n *Node) admitClients(ctx context.Context, v *startValues, failed chan<- e
 	}
 }
 
-func mayEnd(err error) bool { return resp.IsUnavailable(err) || resp.ErrorCode(err) == "MISCONF" }
+// mayEnd includes a command level that is too low, because the leader raises it soon after its election.
+func mayEnd(err error) bool {
+	return resp.IsUnavailable(err) || resp.ErrorCode(err) == "MISCONF" || errors.Is(err, resp.ErrorReply(resp.ErrLevel))
+}
 
 func (n *Node) isSingle() bool {
 	s := n.handle.Recent()

@@ -24,6 +24,7 @@ func adminHandlers() []row {
 		{name: "config|set", handle: configSet, barrier: true},
 		{name: "config|resetstat", handle: configResetStat, barrier: true, costly: true},
 		{name: "config|rewrite", handle: configRewrite},
+		{name: "ft.config", handle: searchConfig, barrier: true},
 		{name: "migrate", handle: migrate, barrier: true},
 		{name: "module|list", handle: moduleList, local: true},
 		{name: "monitor", handle: monitor, barrier: true},
@@ -49,9 +50,15 @@ func timeNow(_ *conn, _ [][]byte, dst []byte) []byte {
 	return resp.AppendBulkString(dst, strconv.Itoa(now.Nanosecond()/1000))
 }
 
+// parameters returns those of this node and the settings of the cluster. The caller owns the map.
+func (s *Server) parameters() map[string]string {
+	all := s.settings.load().Parameters()
+	s.node.Status().Store.Settings.Each(func(name, value string) { all[name] = value })
+	return all
+}
+
 func configGet(c *conn, args [][]byte, dst []byte) []byte {
-	all := c.server.settings.load().Parameters()
-	c.server.node.Status().Store.Settings.Each(func(name, value string) { all[name] = value }) // of the cluster
+	all := c.server.parameters()
 	found := map[string]string{}
 	m := glob.Matcher{MustStop: c.pollOfCommand()}
 	for _, asked := range args[2:] {

@@ -14,6 +14,7 @@ type Call interface {
 
 	// Indexes returns the same Store for the whole command.
 	Indexes() *index.Store
+	Defaults() Defaults
 	// DB returns the database of the client.
 	DB() int
 	// MayRead and MayDelete report whether the user has that right to each key that begins with one of the prefixes.

@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 
-	"redoubt/fsm/command"
 	"redoubt/fsm/search/index"
 	"redoubt/fsm/search/schema"
 	"redoubt/fsm/search/text"
@@ -185,42 +184,5 @@ func tagValues(c Call) {
 	c.Array(len(tags))
 	for _, tag := range tags {
 		c.Bulk(tag)
-	}
-}
-
-// settings are those of Redis that describe how redoubt searches.
-func settings() [][2]string {
-	return [][2]string{
-		{"DEFAULT_DIALECT", "1"}, {"DEFAULT_SCORER", string(index.BM25)}, {"TIMEOUT", "0"}, {"ON_TIMEOUT", "fail"},
-		{"MINPREFIX", "1"}, {"MINSTEMLEN", "4"}, {"MAXPREFIXEXPANSIONS", "unlimited"},
-		{"MAXSEARCHRESULTS", "unlimited"}, {"MAXAGGREGATERESULTS", "unlimited"},
-	}
-}
-
-func config(c Call) {
-	a := argsFrom(c, 1)
-	action := a.OneOf("GET", "SET")
-	c.RefuseIf(action == "", "Unknown subcommand")
-	found := settings()
-	if action == "SET" || !a.Option("*") {
-		name := a.Next(action)
-		found = slices.DeleteFunc(found, func(s [2]string) bool { return !command.OptionIs(name, s[0]) })
-	}
-	if action == "SET" {
-		c.RefuseIf(len(found) == 0, "Invalid option")
-		c.RefuseIf(!a.Option(found[0][1]), schema.Unsupported("another value for "+found[0][0]+" than "+found[0][1]))
-		c.OK()
-		return
-	}
-	var asPairs pairs
-	var asLists []any
-	for _, s := range found {
-		c.Count(len(s))
-		asPairs, asLists = append(asPairs, s[0], s[1]), append(asLists, s[:])
-	}
-	if c.IsRESP3() {
-		replyTree(c, asPairs)
-	} else {
-		replyTree(c, asLists)
 	}
 }

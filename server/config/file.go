@@ -88,7 +88,7 @@ func assignmentOf(words []string, origin, label string) (assignment, error) {
 		values = slices.Concat(values[:1], hashPasswords(values[1:]))
 	}
 	if name == "loadmodule" { // the name of its file may have spaces
-		values = values[:1]
+		return assignment{name: name, value: values[0], arguments: values[1:], origin: origin, label: label}, nil
 	}
 	return assignment{name: name, value: strings.Join(values, " "), origin: origin, label: label}, nil
 }

@@ -48,11 +48,16 @@ func keyDB() image {
 func redisStack() image {
 	return image{
 		needsScript: true,
-		variables:   []variable{{"REDIS_ARGS", holdsFlags}, {"REDIS_DATA_DIR", namesDataDir}},
-		files:       []string{"/opt/redis-stack/etc/redis-stack.conf", "/redis-stack.conf"},
-		afterFile:   [][2]string{{"dir", ""}, {"protected-mode", "no"}, {"daemonize", "no"}},
-		volume:      "/var/lib/redis-stack",
-		dataDir:     "/var/lib/redis-stack",
+		variables: []variable{
+			{"REDISEARCH_ARGS", holdsArgumentsOf("redisearch.so")},
+			{"REDISBLOOM_ARGS", holdsArgumentsOf("redisbloom.so")},
+			{"REDIS_ARGS", holdsFlags},
+			{"REDIS_DATA_DIR", namesDataDir},
+		},
+		files:     []string{"/opt/redis-stack/etc/redis-stack.conf", "/redis-stack.conf"},
+		afterFile: [][2]string{{"dir", ""}, {"protected-mode", "no"}, {"daemonize", "no"}},
+		volume:    "/var/lib/redis-stack",
+		dataDir:   "/var/lib/redis-stack",
 	}
 }
 
@@ -160,6 +165,10 @@ func isYes(value string) bool {
 
 // holdsFlags splits the value as the scripts do: at spaces, and quotes are ordinary characters.
 func holdsFlags(r *imageReader, value string) error { return r.addFlags(strings.Fields(value)...) }
+
+func holdsArgumentsOf(module string) effect {
+	return func(r *imageReader, value string) error { return holdsFlags(r, "--loadmodule "+module+" "+value) }
+}
 
 func disablesSaves(r *imageReader, value string) error {
 	if isYes(value) {

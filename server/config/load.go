@@ -111,7 +111,8 @@ func (s *Settings) assignAll(all []assignment) error {
 // assignment is one value from one source.
 type assignment struct {
 	name, value, origin string
-	label               string // name of the setting in this source, for errors
+	label               string   // name of the setting in this source, for errors
+	arguments           []string // of loadmodule, whose value is the file
 }
 
 func (s *Settings) assign(a assignment) error {
@@ -122,7 +123,7 @@ func (s *Settings) assign(a assignment) error {
 	case "include":
 		return s.include(a)
 	case "loadmodule":
-		return s.loadModule(a.value, a.label)
+		return s.loadModule(a)
 	}
 	a.name = cmp.Or(namesOfValkey[a.name], a.name)
 	row, ok := Find(a.name)
@@ -171,7 +172,9 @@ func cutFlagsOfRedis(args []string) (cut []assignment, rest []string, err error)
 		case len(words) != 1 && !takesList(name):
 			return nil, nil, fmt.Errorf("%s takes one value, not %d", flag, len(words))
 		case name == "loadmodule" && len(words) > 0:
-			cut = append(cut, flagAssignment(name, words[0]))
+			a := flagAssignment(name, words[0])
+			a.arguments = words[1:]
+			cut = append(cut, a)
 		default:
 			cut = append(cut, flagAssignment(name, strings.Join(words, " ")))
 		}

@@ -16,6 +16,7 @@ type Parameter struct {
 	usual       string // the default, unless the family shows another value
 	form        form
 	secret      bool
+	options     []string // its names in a module, see Option
 	*Family
 }
 
@@ -80,7 +81,8 @@ func (f *Family) applying(apply func(*Settings, string)) *Family {
 
 var families = sync.OnceValue(func() []*Family {
 	return slices.Concat(counterparts(), ignoredForData(),
-		ignoredForReplication(), ignoredForProcess(), limited(), fixed(), ofOtherVersions())
+		ignoredForReplication(), ignoredForProcess(), limited(), fixed(), ofSearch(), []*Family{ofFilters()},
+		ofOtherVersions())
 })
 
 // Families returns all parameters. The caller must not change them.
@@ -320,8 +322,6 @@ func fixed() []*Family {
 			parameter("replicaof slaveof", "", primary)),
 		family(Fixed, "Every node has all keys. For clients of Redis Cluster, use cluster-addr.",
 			parameter("cluster-enabled", "no", yesOrNo)),
-		family(Fixed, "A search that reaches its TIMEOUT gives an error, never a part of the result.",
-			parameter("search-on-timeout", "fail", oneOf("fail return"))),
 		family(Fixed, "A node has no RDMA, and it sets neither a source address nor a mark for a firewall.",
 			parameter("rdma-port", "0", portNumber),
 			parameter("bind-source-addr", "", anyText),
