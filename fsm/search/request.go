@@ -28,10 +28,10 @@ type request struct {
 }
 
 func newRequest(c Call) request {
-	d, usual := queried(c), defaultsOf(c)
+	d, usual := queried(c), c.Defaults()
 	return request{
-		Call: c, definition: d, scorer: usual.scorer,
-		options: query.Options{Dialect: usual.dialect, Language: d.Language, Slop: query.AnySlop},
+		Call: c, definition: d, scorer: usual.Scorer, timeoutMs: usual.TimeoutMs,
+		options: query.Options{Dialect: usual.Dialect, Language: d.Language, Slop: query.AnySlop},
 	}
 }
 

@@ -24,6 +24,7 @@ func Commands() []Command {
 		idempotentCommands(),
 		queryCommands(),
 		documentCommands(),
+		settingCommands(),
 	)
 	for i := range all {
 		all[i].Since = since
@@ -93,12 +94,6 @@ func definitionCommands() []Command {
 			Complexity: "O(F), F being the number of fields", Syntax: "index",
 			Summary:     "Describes an index.",
 			Differences: "Numbers about the garbage collector, cursors, dialects and single fields are 0 or nan.",
-		}},
-		{Run: config, Spec: command.Spec{
-			Name: "ft.config", Arity: -3, Class: command.Read, Flags: readFlags,
-			Categories: command.CategoryAdmin,
-			Complexity: "O(1)", Syntax: "<GET option | SET option setting>",
-			Summary: "Returns the settings of search.", Differences: "SET accepts only the value that is in force.",
 		}},
 	}
 }
