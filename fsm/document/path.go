@@ -9,6 +9,9 @@ import (
 type Path struct {
 	segments []segment
 	isLegacy bool
+	// IsExtended: it has a ~ in a name, or a regular expression. Members below command level 7 may refuse it, or
+	// take it for another path.
+	IsExtended bool
 }
 
 // segment leads from a node to some of its children. The terms are those of RFC 9535.
@@ -57,7 +60,7 @@ func (p *Path) IsSingular() bool {
 // nil. The path must be singular, and not the root.
 func (p *Path) Split() (parent *Path, label []byte) {
 	last := len(p.segments) - 1
-	return &Path{p.segments[:last], p.isLegacy}, p.segments[last].selectors[0].label
+	return &Path{segments: p.segments[:last], isLegacy: p.isLegacy}, p.segments[last].selectors[0].label
 }
 
 // Select returns the nodes that the path selects. It counts its steps with the Counter of root.

@@ -47,6 +47,7 @@ func ParsePath(c Counter, text []byte) (*Path, error) {
 		first = []segment{{selectors: p.shorthand()}}
 	}
 	path.segments = p.segments(first)
+	path.IsExtended = p.isExtended
 	if p.at < len(text) {
 		p.expected("a dot, a bracket or the end")
 	}
@@ -63,6 +64,8 @@ type pathParser struct {
 	at      int
 	nesting int
 	err     error
+
+	isExtended bool
 }
 
 func (p *pathParser) fail(reason string) {
@@ -123,7 +126,7 @@ func isDigit(b byte) bool { return '0' <= b && b <= '9' }
 
 func isOfName(b byte) bool {
 	isLetter := 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || b >= utf8.RuneSelf
-	return isLetter || isDigit(b) || strings.IndexByte("_-$@#%^+/:`", b) >= 0
+	return isLetter || isDigit(b) || strings.IndexByte("_-$@#%^+/:`~", b) >= 0
 }
 
 // segments appends all segments that follow.
@@ -154,6 +157,7 @@ func (p *pathParser) shorthand() []selector {
 	if len(name) == 0 {
 		p.expected("a name")
 	}
+	p.isExtended = p.isExtended || bytes.ContainsRune(name, '~')
 	return []selector{p.named(name)}
 }
 
@@ -311,6 +315,7 @@ func (p *pathParser) comparison() *condition {
 
 func (p *pathParser) pattern(literal []byte) *pattern {
 	compiled, err := compilePattern(p.counter, unquote(p.counter, literal))
+	p.isExtended = true
 	if err != nil {
 		p.fail(err.Error())
 	}

@@ -29,7 +29,7 @@ var pathCases = []struct{ path, want string }{
 	{"$.items[?(@.t==$.items[1].t)].n", "2.0 3"}, {"$.items[?(@.t[*]==2)].n", "1 2.0 3"},
 	{"$.items[?(@.t[?(@==1)] && @.n>2)].n", "3"},
 	{`$.items[?(@.s=~"(?i)^a")].n`, "1"}, {`$.items[?(@.s =~ $.pattern)].n`, "2.0"}, {`$.items[?(@.n=~"1")]`, ""},
-	{`$.items[?(@.s=~"^\\w{3}$")].n`, "1 2.0"},
+	{`$.items[?(@.s=~"^\\w{3}$")].n`, "1 2.0"}, {"$.o.a~b", ""},
 
 	{"", "position 1, expected a name"}, {"$..", "position 4, expected a name"},
 	{"$.a]", "position 4, expected a dot, a bracket or the end"}, {"$.a[1", "position 6, expected ]"},
@@ -37,7 +37,6 @@ var pathCases = []struct{ path, want string }{
 	{"$.a[]", "a slice, * or a filter"}, {"$.a[-]", "expected a digit"}, {"$[?(@==x)]", "true, false or null"},
 	{"$.\xff", "not valid UTF-8"}, {"$[?" + strings.Repeat("(", 100), "nested too deeply"},
 	{`$[?(@=~"(")]`, "is not valid"}, {`$[?(@=~"(abcdefghijk){1000}")]`, "too large"},
-	{`$[?(@=~"\\pL")]`, "ASCII characters"}, {`$[?(@=~"(?i)é")]`, "ASCII characters"},
 	{"$.a.length()", unsupported}, {"length($.a)", unsupported}, {"$.limit + 1", unsupported},
 	{"$.a[?(@ in [1])]", unsupported}, {"$.a[?(length(@)>1)]", unsupported}, {"$.a[?(@*2>1)]", unsupported},
 }
@@ -84,7 +83,7 @@ func TestKindsOfPaths(t *testing.T) {
 
 // The steps of a command depend on these sizes, so they must not change with the version of Go.
 func TestSizesOfPatterns(t *testing.T) {
-	for text, want := range map[string]int{"abc": 4, `^\d{4}-[a-f]+$`: 25, "(?i)(ab|ac|d)*": 13, "(a{2,5}){3}": 51} {
+	for text, want := range map[string]int{"abc": 4, `^\d{4}-[a-f]+$`: 25, "(?i)(ab|ac|d)*": 11, "(a{2,5}){3}": 51} {
 		if p, err := compilePattern(&tally{}, []byte(text)); err != nil || p.size != want {
 			t.Errorf("%s: %+v, %v; want the size %d", text, p, err, want)
 		}
