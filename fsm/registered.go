@@ -183,9 +183,10 @@ func (v *registeredValue) HasRoom(steps, bytes int) bool {
 	return int64(bytes) <= roomBytes/share && int64(steps) <= s.meter.steps/share
 }
 
-// beginChange gives a missing value its form.
+// beginChange gives a missing value its form. Each value begins here, also that of RESTORE.
 func (v *registeredValue) beginChange(form keyspace.Encoding) {
 	if !v.Exists() {
+		v.call.refuseIf(v.call.store.level < v.dataType.Level, resp.ErrLevel)
 		v.Kind, v.Encoding = v.dataType.Kind, form
 	}
 	if v.Encoding != form {

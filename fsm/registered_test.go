@@ -161,8 +161,9 @@ func (t *typeTest) description() {
 		}
 	}
 	reply := decodeReply([]byte(t.must(s, commandIn(0, cmp.Or(d.Info, d.Text), "large"))))
-	if pairs, _ := reply.([]any); d.Info != "" && (len(pairs) == 0 || len(pairs)%2 != 0) {
-		t.Errorf("%s replies %q, and not pairs", d.Info, pairs)
+	_, isLength := reply.(int64)
+	if pairs, _ := reply.([]any); d.Info != "" && !isLength && (len(pairs) == 0 || len(pairs)%2 != 0) {
+		t.Errorf("%s replies %q, and neither pairs nor a number", d.Info, pairs)
 	}
 	if text, _ := reply.(string); d.Text != "" && text == "" {
 		t.Errorf("%s replies %q, and not a text", d.Text, reply)
@@ -469,6 +470,9 @@ func (t *typeTest) pool() {
 
 func (t *typeTest) rights() {
 	group := t.dataType.Group
+	if t.dataType.Module == "search" {
+		group = "search"
+	}
 	for _, form := range t.forms {
 		c := t.generator([]syntax.Form{form}, 0, "k")()
 		for len(c.Spec.AccessedKeys(c.Args)) == 0 { // such as JSON.DEBUG HELP

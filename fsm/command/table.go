@@ -16,11 +16,12 @@ type Table struct {
 	samples    map[string]map[string][]string // of each Family
 }
 
-// Family is a group of commands that this package does not have. The group is also a new ACL category.
+// Family is a group of commands that this package does not have.
 type Family struct {
-	Group   string
-	Rows    []*Spec
-	Samples map[string][]string // usual values for generated commands, by the name of an argument
+	Group    string
+	Category string // for ACL rules; "": the group
+	Rows     []*Spec
+	Samples  map[string][]string // usual values for generated commands, by the name of an argument
 }
 
 // NewTable returns a table with the rows of this package and those of the families. It copies the rows.
@@ -28,11 +29,15 @@ func NewTable(families ...Family) *Table {
 	t := &Table{rows: ownRows(), categories: slices.Clone(categoryNames[:])}
 	t.samples = map[string]map[string][]string{}
 	for _, f := range families {
+		category := cmp.Or(f.Category, f.Group)
+		if !slices.Contains(t.categories, category) {
+			t.categories = append(t.categories, category)
+		}
+		bit := Category(1) << slices.Index(t.categories, category)
 		for i, s := range family(f.Group, 0, f.Rows...) {
-			s.Categories = f.Rows[i].Categories | 1<<len(t.categories) // Redis derives none from the flags of a module
+			s.Categories = f.Rows[i].Categories | bit // Redis derives none from the flags of a module
 			t.rows = append(t.rows, s)
 		}
-		t.categories = append(t.categories, f.Group)
 		t.samples[f.Group] = f.Samples
 	}
 	sortByName(t.rows)

@@ -6,19 +6,22 @@ import (
 	"redoubt/fsm/rdb"
 )
 
-// Type describes a data type. Module, Samples, Content, ReplicatedErrors, ScanDump and LoadChunk are optional.
+// Type describes a data type. Level, Module, Samples, Content, ReplicatedErrors, ScanDump and LoadChunk are optional.
 type Type struct {
 	// Kind is stored with each value, so it never changes. It is above 7, and no other type has it.
 	Kind keyspace.Kind
+	// Level is the command level from which on the engine stores the type. Below, it refuses with resp.ErrLevel.
+	Level uint64
 	// Name is the reply of TYPE, and the name in RDB files. It has exactly nine letters, digits, - or _.
 	Name  string
 	Title string // for people, such as "Bloom filter"
-	Group string // of the commands; it is also their ACL category, and the name of the package
+	Group string // of the commands; it is also the name of the package, and their ACL category unless Module is search
 	// Module is the module of Redis that has the type, if any. Clients look for that name in INFO and MODULE LIST.
 	Module string
 
 	Commands []Command
-	// Info names a command that takes only a key, and replies pairs of a name and a value. The console shows them.
+	// Info names a command that takes only a key, and replies pairs of a name and a value, or the number of elements.
+	// The console shows them.
 	Info string
 	// Text takes the place of Info if a value is a text. It names a command that takes a key, and replies the text.
 	Text string

@@ -145,12 +145,13 @@ func TestWritesThatFreeRoomAreMarked(t *testing.T) {
 // Rules that are copied from Redis 8 must allow the same here.
 func TestCommandsOfModulesHaveTheCategoriesOfRedis(t *testing.T) {
 	for categories, names := range map[string]string{
-		"search":                      "ft.create ft.alter ft.info ft.aliasadd ft.aliasupdate ft.aliasdel ft._createifnx",
+		"search":                      "ft.create ft.alter ft.info ft.aliasadd ft.aliasupdate ft.aliasdel ft._createifnx ft.dictadd ft.spellcheck",
 		"write slow dangerous search": "ft.dropindex ft.drop ft._dropindexifx ft._dropifx",
-		"read search":                 "ft.search ft.aggregate ft.cursor ft.mget",
+		"read search":                 "ft.search ft.aggregate ft.cursor ft.mget ft.sugget ft.suglen",
 		"read slow dangerous search":  "ft.tagvals",
 		"admin slow search":           "ft._list",
 		"admin search":                "ft.config",
+		"write search":                "ft.sugadd ft.sugdel",
 		"read json":                   "json.get json.debug",
 		"write json":                  "json.set json.del",
 		"read bloom":                  "bf.exists bf.scandump",

@@ -11,6 +11,7 @@ import (
 	"redoubt/fsm/types/cms"
 	"redoubt/fsm/types/cuckoo"
 	"redoubt/fsm/types/json"
+	"redoubt/fsm/types/suggest"
 	"redoubt/fsm/types/tdigest"
 	"redoubt/fsm/types/topk"
 )
@@ -23,6 +24,7 @@ var Types = []*datatype.Type{
 	topk.Type(),
 	tdigest.Type(),
 	json.Type(),
+	suggest.Type(),
 }
 
 // Commands has all commands.
@@ -31,6 +33,9 @@ var Commands = command.NewTable(families()...)
 func families() (all []command.Family) {
 	for _, t := range Types {
 		f := command.Family{Group: t.Group, Samples: t.Samples}
+		if t.Module == search.Group {
+			f.Category = search.Group
+		}
 		for _, c := range t.Commands {
 			if c.Class == command.Read {
 				c.Categories |= command.CategoryRead
@@ -82,7 +87,7 @@ func Modules() (names []string) {
 			names = append(names, t.Module)
 		}
 	}
-	return append(names, search.Group)
+	return names
 }
 
 // NameOf returns what TYPE replies.

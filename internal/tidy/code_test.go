@@ -41,8 +41,8 @@ var layers = strings.Fields(`
 	fsm/keyspace fsm/rdb
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
 	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/murmur
-	fsm/datatype fsm/document fsm/types/*
-	fsm/search/text fsm/search/expr fsm/search/vector fsm/search/schema fsm/search/query fsm/search/index fsm/search
+	fsm/datatype fsm/document fsm/search/text fsm/types/*
+	fsm/search/expr fsm/search/vector fsm/search/schema fsm/search/query fsm/search/index fsm/search
 	fsm/registry fsm
 
 	replica/memory replica/changes replica/valuefile replica/cold replica/peer

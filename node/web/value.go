@@ -152,6 +152,9 @@ func (v *view) readText(page *valuePage, _ string) *problem {
 // readInfo shows what a registered type says about a value.
 func (v *view) readInfo(page *valuePage, _ string) *problem {
 	reply, p := v.read(maxItemSteps, v.command(registry.Named(page.Type).Info))
+	if reply.Type == ':' {
+		reply.Array = []resp.Value{{Str: "length"}, reply}
+	}
 	for pair := range slices.Chunk(reply.Array, 2) {
 		text := pair[1].Str
 		if pair[1].Type == ':' {
