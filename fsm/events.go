@@ -44,7 +44,7 @@ type Message struct {
 // These events belong to changes that concern no key.
 const (
 	FunctionEvent = "function" // of the libraries of functions
-	IndexEvent    = "index"    // of the definitions of indexes
+	IndexEvent    = "index"    // of the definitions of indexes, and of dictionaries
 )
 
 // Change is one change of one key, or of a whole database, of the functions, or of an index.

@@ -9,6 +9,8 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/script"
+	"redoubt/fsm/search"
+	"redoubt/fsm/search/index"
 	"redoubt/fsm/search/schema"
 )
 
@@ -37,12 +39,13 @@ type RDBOptions struct {
 
 var errNoMemoryForExport = errors.New("the node has no memory for a long entry or name of a stream")
 
-// WriteRDB writes the state as an RDB file, which contains the function libraries, the definitions of indexes and the
-// keys. It passes the file to send in pieces. WriteRDB returns the first error, such as that of send or ErrDamaged.
+// WriteRDB writes the state as an RDB file: function libraries, definitions of indexes, keys and dictionaries. It
+// passes the file to send in pieces. WriteRDB returns the first error, such as that of send or ErrDamaged.
 // Then the file lacks its end, so no reader accepts it. Use a View if entries are applied at the same time.
 func (s *Store) WriteRDB(o RDBOptions, send func(piece []byte) error) error {
-	definitions := s.indexes.Definitions()
-	if o.Dialect == rdb.Redis6 && s.code.Len(libraryCode) > 0 || !schema.SuitsDialect(definitions, o.Dialect) {
+	definitions, dictionaries := s.indexes.Definitions(), index.Dictionaries(s.space, s.indexDB())
+	if o.Dialect == rdb.Redis6 && s.code.Len(libraryCode) > 0 || !schema.SuitsDialect(definitions, o.Dialect) ||
+		o.Dialect != rdb.Redis6 && len(dictionaries) > 0 {
 		o.Dialect = o.Dialect.Plain()
 	}
 	w := rdb.NewFileWriter(o.Dialect, send)
@@ -64,6 +67,7 @@ func (s *Store) WriteRDB(o RDBOptions, send func(piece []byte) error) error {
 			return err
 		}
 	}
+	search.WriteDictionaries(w, dictionaries)
 	return w.End()
 }
 

@@ -150,7 +150,7 @@ func (s *executor) updateIndex(d *schema.Definition, key []byte, allowance *inde
 	s.indexes = store.Catalog
 }
 
-// dropIndexes is for a flush of the documents. As in Redis, the indexes go with them.
+// dropIndexes is for a flush of the documents. As in Redis, the indexes and the dictionaries go with them.
 func (s *executor) dropIndexes() {
 	s.openIndexes().DropAll()
 	s.indexes = nil
@@ -179,6 +179,7 @@ func searchHandler(run func(search.Call)) handler {
 }
 
 func (c *searchCall) Indexes() *index.Store { return c.indexes }
+func (c *searchCall) Set(length int)        { c.setHeader(length) }
 func (c *searchCall) DB() int               { return c.db }
 func (c *searchCall) Steps() int64          { return c.store.meter.progress() }
 func (c *searchCall) Random() uint64        { return c.random() }

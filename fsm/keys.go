@@ -25,7 +25,7 @@ func (s *executor) removeKey(db int, place keyspace.Place, key []byte) {
 func (s *executor) flushDatabase(db int) {
 	s.observer.wroteAll()
 	s.space.Flush(db)
-	if s.hasIndexesOn(db) {
+	if db == index.DocumentsDB && s.space.Len(s.indexDB()) > 0 {
 		s.dropIndexes()
 	}
 }

@@ -80,7 +80,7 @@ func TestParametersAreThoseOfRedis(t *testing.T) {
 	}
 	for _, f := range config.Families() {
 		for _, p := range f.Parameters {
-			if f.Treatment != config.NoEffect {
+			if f.Treatment != config.NoEffect || strings.HasPrefix(p.Name, "search-") { // this Redis has no modules
 				continue
 			}
 			if p.Name != "logfile" { // redistest may set it

@@ -15,9 +15,24 @@ import (
 
 // Of a search index only the definition travels, with its aliases. The target builds the index from its own keys.
 
-// definitionsIn returns the indexes of a file that redoubt can have. It describes all other data of modules.
-func definitionsIn(all []rdb.ModuleData) (definitions []*schema.Definition, lacking []string) {
+// searchData is what search keeps outside of keys.
+type searchData struct {
+	indexes      []*schema.Definition
+	dictionaries []dbCommand
+}
+
+// searchDataIn returns what redoubt can have of a file. It describes all other data of modules.
+func searchDataIn(all []rdb.ModuleData) (s searchData, lacking []string) {
 	for _, data := range all {
+		if data.Type == rdb.DictionariesType {
+			commands, err := dictionaryCommands(data.Payload)
+			if err != nil {
+				const format = "dictionaries (such as %q) that cannot be read: %v"
+				lacking, commands = append(lacking, fmt.Sprintf(format, data.FirstText, err)), nil
+			}
+			s.dictionaries = append(s.dictionaries, commands...)
+			continue
+		}
 		if data.Type != rdb.IndexesType {
 			what := "data of the module type " + data.Type
 			if data.FirstText != "" {
@@ -35,11 +50,11 @@ func definitionsIn(all []rdb.ModuleData) (definitions []*schema.Definition, lack
 			if index.Err != nil {
 				lacking = append(lacking, describeIndex(index.Name, index.Err))
 			} else {
-				definitions = append(definitions, index.Definition)
+				s.indexes = append(s.indexes, index.Definition)
 			}
 		}
 	}
-	return definitions, lacking
+	return s, lacking
 }
 
 func describeIndex(name string, how any) string {
@@ -64,6 +79,9 @@ func (c dbCommand) isOfIndex() bool {
 func describeIndexRefusal(c dbCommand, why error) string {
 	if strings.Contains(c.name(), "ALIAS") {
 		return fmt.Sprintf("the alias %.200q (%v)", c.args[1], why)
+	}
+	if strings.HasPrefix(c.name(), "FT.DICT") {
+		return fmt.Sprintf("the dictionary %.200q (%v)", c.args[1], why)
 	}
 	return describeIndex(c.args[1], fmt.Sprintf("%s: %v", c.name(), why))
 }

@@ -251,7 +251,7 @@ func (r *live) copy(why string, isOurs bool) error {
 	if err != nil {
 		return err
 	}
-	if s.keys == 0 && s.libraries == 0 && len(s.indexes) == 0 {
+	if s.keys == 0 && s.libraries == 0 && len(s.indexes)+len(s.dictionaries) == 0 {
 		r.say("the source has no data")
 		why, isOurs = why+", but the source is empty", false
 	}

@@ -234,7 +234,7 @@ func (l *loader) finish() error {
 			return err
 		}
 	}
-	return nil
+	return l.dictionaries()
 }
 
 func (l *loader) entry(f *rdb.File, e *rdb.Entry) error {

@@ -141,6 +141,11 @@ func (r *replay) loadDefinitions(s *snapshot, f *rdb.File, e *rdb.Entry) error {
 	if err := s.noteEnd(f); err != nil {
 		return err
 	}
+	for _, c := range s.dictionaries {
+		if err := r.executeOfFile(c); err != nil {
+			return err
+		}
+	}
 	return r.createIndexes(s.indexes)
 }
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"redoubt/fsm/rdb"
-	"redoubt/fsm/search/schema"
 )
 
 // snapshot is an RDB file. After checkSnapshot it was read once and is intact.
@@ -19,7 +18,7 @@ type snapshot struct {
 	info      map[string]string     // its auxiliary fields
 	keys      int64
 	libraries int
-	indexes   []*schema.Definition
+	searchData
 	highestDB int
 	bytes     int64 // of all names and values, without compression
 	dialect   rdb.Dialect
@@ -74,8 +73,8 @@ func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snaps
 
 // noteEnd takes what is known only at the end of the file.
 func (s *snapshot) noteEnd(f *rdb.File) error {
-	indexes, lacking := definitionsIn(f.ModuleData)
-	s.end, s.indexes, s.dialect = f.End, indexes, f.Dialect()
+	data, lacking := searchDataIn(f.ModuleData)
+	s.end, s.searchData, s.dialect = f.End, data, f.Dialect()
 	if err := s.process.leaveOut(append(lacking, lossesIn(f)...)...); err != nil {
 		return err
 	}

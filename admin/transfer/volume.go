@@ -517,11 +517,16 @@ func (p *process) summaryOf(file io.ReadCloser, nowMs int64) (s summary, err err
 
 // addIndexes takes only names. An RDB file of an old version has defaults that the command in an AOF lacks.
 func (s *summary) addIndexes(all []rdb.ModuleData) error {
-	definitions, lacking := definitionsIn(all)
+	data, lacking := searchDataIn(all)
 	if lacking != nil {
 		return errors.New(describeLacking(lacking))
 	}
-	for _, d := range definitions {
+	for _, c := range data.dictionaries {
+		for _, word := range c.args[2:] {
+			s.digest += hashOf(0, []byte(rdb.DictionariesType), []byte(c.args[1]), []byte(word))
+		}
+	}
+	for _, d := range data.indexes {
 		for _, alias := range d.Aliases {
 			s.digest += hashOf(indexShare(d.Name), []byte("alias"), []byte(alias))
 		}

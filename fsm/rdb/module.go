@@ -16,15 +16,18 @@ const (
 	partText     = 5
 )
 
-// IndexesType is the name of the data in which Redis stores the definitions of search indexes.
-const IndexesType = "ft_index0"
+// The names of the data in which Redis stores the definitions of search indexes, and the dictionaries of FT.DICTADD.
+const (
+	IndexesType      = "ft_index0"
+	DictionariesType = "scdtype00"
+)
 
 // ModuleData describes data that a module has stored outside of keys, such as the definitions of search indexes.
 type ModuleData struct {
 	Type string // the name that the module gives to such data
 	// FirstText is the beginning of the first string in the data. For search indexes it is the name of one.
 	FirstText string
-	// Payload has the data in the format of DUMP, if Type is IndexesType.
+	// Payload has the data in the format of DUMP, if Type is IndexesType or DictionariesType.
 	Payload []byte
 }
 
@@ -33,7 +36,7 @@ func (r *reader) moduleData() (data ModuleData, hasData bool) {
 	id := r.number()
 	data.Type = moduleName(id)
 	r.skipShape("nn") // operation code, and when the module reads the data
-	if data.Type == IndexesType {
+	if data.Type == IndexesType || data.Type == DictionariesType {
 		data.Payload = r.modulePayload(id)
 		r = &reader{b: data.Payload[1:]}
 		r.number() // the id

@@ -43,10 +43,20 @@ func (w *Writer) Module(name string, version, maxBytes int, write func(*ModuleWr
 // Indexes writes the definitions of search indexes into a file, before its databases.
 func (w *Writer) Indexes(version int, write func(*ModuleWriter)) {
 	const beforeKeys = 1
+	w.moduleData(moduleID(IndexesType, version), beforeKeys, write)
+}
+
+// Dictionaries writes those of search into a file, after its databases.
+func (w *Writer) Dictionaries(version int, write func(*ModuleWriter)) {
+	const afterKeys = 2
+	w.moduleData(moduleID(DictionariesType, version), afterKeys, write)
+}
+
+func (w *Writer) moduleData(id, when uint64, write func(*ModuleWriter)) {
 	w.byte(opModule)
-	w.number(moduleID(IndexesType, version))
+	w.number(id)
 	parts := &ModuleWriter{out: w}
-	parts.Unsigned(beforeKeys)
+	parts.Unsigned(when)
 	write(parts)
 	w.number(partEnd)
 }

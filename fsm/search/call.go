@@ -3,6 +3,7 @@ package search
 import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/datatype"
+	"redoubt/fsm/document"
 	"redoubt/fsm/search/index"
 	"redoubt/fsm/search/schema"
 	"redoubt/resp"
@@ -15,6 +16,8 @@ type Call interface {
 	// Indexes returns the same Store for the whole command.
 	Indexes() *index.Store
 	Defaults() Defaults
+	// Set is Array for a set of RESP3.
+	Set(length int)
 	// DB returns the database of the client.
 	DB() int
 	// MayRead and MayDelete report whether the user has that right to each key that begins with one of the prefixes.
@@ -22,7 +25,7 @@ type Call interface {
 	MayDelete(prefixes []string) bool
 	// Delete removes a document.
 	Delete(key []byte)
-	// Changed gives the feed a command that has the same effect on the definitions.
+	// Changed gives the feed a command that has the same effect on the definitions or the dictionaries.
 	Changed(args [][]byte)
 	// Steps returns a number that grows with the steps of the command.
 	Steps() int64
@@ -71,3 +74,15 @@ func queried(c Call) *schema.Definition { return existing(c, NoSuchIndex(c.Args(
 
 // NoSuchIndex returns the error of a query for an unknown name.
 func NoSuchIndex(name []byte) string { return schema.Quoted(name) + ": no such index" }
+
+// checkLevelOfPaths refuses a definition that some member could not parse.
+func checkLevelOfPaths(c Call, d *schema.Definition) {
+	const extendedPathsLevel = 7
+	paths := []*document.Path{d.LanguageField.Path, d.ScoreField.Path, d.PayloadField.Path}
+	for _, f := range d.Fields {
+		paths = append(paths, f.Path)
+	}
+	for _, p := range paths {
+		c.RefuseIf(p != nil && p.IsExtended && c.Indexes().Level < extendedPathsLevel, resp.ErrLevel)
+	}
+}

@@ -5,6 +5,9 @@
 //	FT.SEARCH ──► query.Query ──────► index.Search ──► order, page, content     search.go
 //	FT.AGGREGATE ─┘                          └───────► stages, with package expr   aggregate.go, stage.go
 //
+// FT.SPELLCHECK and its dictionaries are in spelling.go and dictionary.go. Suggestions are a data type, see
+// fsm/types/suggest. FT.CONFIG is a command of package server.
+//
 // Package text finds words and stems, and package vector compares vectors.
 //
 // The rules of package datatype hold here too.

@@ -66,8 +66,8 @@ func info(c Call) {
 	var attributes, statistics []any
 	for _, f := range d.Fields {
 		attributes = append(attributes, attributeInfo(f, c.IsRESP3()))
-		statistics = append(statistics, pairs{ // errors are counted only for the whole index
-			"identifier", f.Identifier, "attribute", f.Name, "Index Errors", errorInfo(index.Stats{}),
+		statistics = append(statistics, pairs{
+			"identifier", f.Identifier, "attribute", f.Name, "Index Errors", errorInfo(x.FieldStats(f)),
 		})
 	}
 	reply := pairs{
@@ -132,7 +132,8 @@ func sizeInfo(x *index.Index) pairs {
 		"inverted_sz_mb", pinned / megabyte, "vector_index_sz_mb", float64(x.CodeBytes()) / megabyte,
 		"total_inverted_index_blocks", x.Blocks(), "offset_vectors_sz_mb", 0.0,
 		"doc_table_size_mb", rows / megabyte, "sortable_values_size_mb", 0.0, "key_table_size_mb", 0.0,
-		"total_index_memory_sz_mb", (pinned + rows) / megabyte,
+		"tag_overhead_sz_mb", 0.0, "text_overhead_sz_mb", 0.0,
+		"total_index_memory_sz_mb", (pinned + rows) / megabyte, "geoshapes_sz_mb", 0.0,
 		"records_per_doc_avg", average(float64(x.Postings), x.Documents),
 		"bytes_per_record_avg", average(pinned, x.Postings),
 		"offsets_per_term_avg", average(0, x.Postings), "offset_bits_per_record_avg", average(0, x.Postings),
@@ -153,7 +154,8 @@ func progressInfo(x *index.Index) pairs {
 		indexing, share = 1, float64(cursor)/(math.MaxUint32+1)
 	}
 	return pairs{
-		"hash_indexing_failures", x.Failures, "indexing", indexing, "percent_indexed", share,
+		"hash_indexing_failures", x.Failures, "total_indexing_time", 0.0,
+		"indexing", indexing, "percent_indexed", share, "number_of_uses", 0, "cleaning", 0,
 		"unindexed_docs", x.Unindexed(),
 	}
 }
@@ -161,7 +163,10 @@ func progressInfo(x *index.Index) pairs {
 // unusedInfo has what describes only Redis. Some clients fail without it.
 func unusedInfo() pairs {
 	return pairs{
-		"gc_stats", pairs{"bytes_collected", 0.0, "average_cycle_time_ms", math.NaN()},
+		"gc_stats", pairs{
+			"bytes_collected", 0.0, "total_ms_run", 0.0, "total_cycles", 0.0, "average_cycle_time_ms", math.NaN(),
+			"last_run_time_ms", 0.0, "gc_numeric_trees_missed", 0.0, "gc_blocks_denied", 0.0,
+		},
 		"cursor_stats", pairs{"global_idle", 0, "global_total", 0, "index_capacity", 0, "index_total", 0},
 		"dialect_stats", pairs{"dialect_1", 0, "dialect_2", 0, "dialect_3", 0, "dialect_4", 0},
 	}

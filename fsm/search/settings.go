@@ -21,7 +21,8 @@ var DefaultScorers = []string{
 // settingCommands have their handlers in package server, which knows the parameters of the node too.
 func settingCommands() []Command {
 	return []Command{{Spec: command.Spec{
-		Name: "ft.config", Arity: -3, Flags: command.FlagAdmin | command.FlagNoScript, Categories: command.CategoryAdmin,
+		Name: "ft.config", Arity: -3, Flags: command.FlagAdmin | command.FlagNoScript,
+		Categories: command.CategoryAdmin,
 		StandsFor: func(args [][]byte) []string {
 			if len(args) > 1 && command.OptionIs(args[1], "SET") {
 				return []string{"config|set"}
@@ -30,7 +31,7 @@ func settingCommands() []Command {
 		},
 		Complexity: "O(1)", Syntax: "<GET option | HELP option | SET option [setting]>",
 		Summary: "Returns or changes the settings of search, under the names of the module.",
-		Differences: "SET is CONFIG SET of the [parameter](SETTINGS.md#parameters-of-redis), and needs the right to it. " +
-			"Scripts cannot call FT.CONFIG.",
+		Differences: "SET is CONFIG SET of the [parameter](SETTINGS.md#parameters-of-redis), " +
+			"and needs the right to it. Scripts cannot call FT.CONFIG.",
 	}}}
 }
