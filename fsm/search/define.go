@@ -21,6 +21,7 @@ func create(c Call) {
 // redefine stores a definition with new fields.
 func redefine(c Call, d *schema.Definition, firstNewField int) {
 	d.CheckArgs(c)
+	checkLevelOfPaths(c, d)
 	c.Indexes().Define(d)
 	if !d.SkipsScan {
 		c.Indexes().BeginBackfill(d, firstNewField)

@@ -25,6 +25,7 @@ func Commands() []Command {
 		queryCommands(),
 		documentCommands(),
 		settingCommands(),
+		spellingCommands(),
 	)
 	for i := range all {
 		all[i].Since = since
@@ -92,8 +93,9 @@ func definitionCommands() []Command {
 		{Run: info, Spec: command.Spec{
 			Name: "ft.info", Arity: 2, Class: command.Read, Flags: readFlags,
 			Complexity: "O(F), F being the number of fields", Syntax: "index",
-			Summary:     "Describes an index.",
-			Differences: "Numbers about the garbage collector, cursors, dialects and single fields are 0 or nan.",
+			Summary: "Describes an index.",
+			Differences: "Numbers about time, uses, offsets, overheads, the garbage collector, cursors and dialects " +
+				"are 0 or nan.",
 		}},
 	}
 }

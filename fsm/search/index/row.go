@@ -129,7 +129,7 @@ func (x *Index) versionOf(d *Document) (v version) {
 			column = x.appendPart(column, value)
 		})
 		if err != nil {
-			return version{err: err}
+			return version{err: fieldError{err, f}}
 		}
 		row = x.appendPart(row, column)
 	}

@@ -105,6 +105,7 @@ func (x *Index) replace(key []byte, id ID, old Row, v version, isUnindexed bool)
 	if v.err != nil {
 		x.Failures++
 		x.LastError, x.LastErrorKey = v.err.Error(), schema.Quoted(key)
+		x.noteFieldFailure(v.err)
 	}
 	c := change{Index: x, id: id}
 	if old != nil || v.row != nil {

@@ -2,10 +2,10 @@ package text
 
 import "unicode/utf8"
 
-// maxEdits is the highest distance that a fuzzy word can ask for.
-const maxEdits = 3
+// maxEdits is the highest distance that FT.SPELLCHECK can ask for.
+const maxEdits = 4
 
-// IsWithinDistance reports whether a becomes b with at most so many edits, from 0 to 3. An edit inserts,
+// IsWithinDistance reports whether a becomes b with at most so many edits, from 0 to 4. An edit inserts,
 // removes or replaces one character (Levenshtein). The time is proportional to the length times edits.
 func IsWithinDistance(a, b []byte, edits int) bool {
 	// Only the cells near the diagonal of the usual table can be low enough. After i characters of a, band[k]
