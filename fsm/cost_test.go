@@ -576,6 +576,9 @@ var builtInShapes = []shape{
 		"for i=1,20 do r('ft.create','x'..i,'schema','c','text') end", ofIndexes},
 	{"long documents", itemLength, "search hash", createIndexes + `local t={} for i=1,n do t[i]='word'..i end
 		r('hset','k','a',long,'c',table.concat(t,' ')) r('hset','k1','a',table.concat(t,','),'c',('b c '):rep(n))`, ofIndexes},
+	{"a dictionary", itemCount, "search", createIndexes + "for i=1,n do r('ft.dictadd','p','word'..i) end " +
+		"for i=1,n/10 do r('hset','k'..i,'c','b term'..i) end", "FT.DICTADD p w#…,FT.DICTDEL p word1,FT.DICTDUMP p," +
+		"FT.SPELLCHECK i1 term|word DISTANCE 4 TERMS INCLUDE p TERMS EXCLUDE p"},
 	{"many indexes", itemCount, "search", createIndexes +
 		"for i=1,n/10 do r('ft.create','x'..i,'prefix',1,i,'skipinitialscan','schema','c','text') end", "HSET 1 c b"},
 

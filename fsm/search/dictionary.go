@@ -31,7 +31,7 @@ func spellingCommands() []Command {
 		}},
 		{Run: spellCheck, Spec: command.Spec{
 			Name: "ft.spellcheck", Arity: -3, Class: command.Read, Flags: readFlags,
-			Complexity: "O(W N), W being the number of words of the query and N that of the index and the dictionaries",
+			Complexity: "O(W*N), W being the number of words of the query and N the size of the index and dictionaries",
 			Syntax:     "index query [DISTANCE one] [TERMS <INCLUDE | EXCLUDE> name] [DIALECT dialect:integer]",
 			Summary:    "Suggests similar words for those words of a query that no document has.",
 			Differences: "It checks only the words for TEXT fields, and no stop words. " +
