@@ -150,7 +150,7 @@ func (s *executor) updateIndex(d *schema.Definition, key []byte, allowance *inde
 	s.indexes = store.Catalog
 }
 
-// dropIndexes is for a flush of the documents. As in Redis, the indexes go with them.
+// dropIndexes is for a flush of the documents. As in Redis, the indexes and the dictionaries go with them.
 func (s *executor) dropIndexes() {
 	s.openIndexes().DropAll()
 	s.indexes = nil
@@ -179,9 +179,18 @@ func searchHandler(run func(search.Call)) handler {
 }
 
 func (c *searchCall) Indexes() *index.Store { return c.indexes }
+func (c *searchCall) Set(length int)        { c.setHeader(length) }
 func (c *searchCall) DB() int               { return c.db }
 func (c *searchCall) Steps() int64          { return c.store.meter.progress() }
 func (c *searchCall) Random() uint64        { return c.random() }
+
+func (c *searchCall) Defaults() search.Defaults {
+	s := c.store
+	return search.Defaults{
+		Dialect: s.limit(searchDialect), Scorer: index.Scorer(s.settings.text(searchScorer)),
+		TimeoutMs: s.limit(searchTimeout), TanhFactor: s.limit(searchTanhFactor),
+	}
+}
 
 func (c *searchCall) MayRead(prefixes []string) bool { return c.mayAccess(prefixes, acl.Read) }
 func (c *searchCall) MayDelete(prefixes []string) bool {

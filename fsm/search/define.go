@@ -29,6 +29,7 @@ func create(c Call) {
 func redefine(c Call, d *schema.Definition, firstNewField int) {
 	c.RefuseIf(d.HasExtendedArgs() && c.Indexes().Level < schema.ExtendedLevel, resp.ErrLevel)
 	d.CheckArgs(c)
+	checkLevelOfPaths(c, d)
 	c.Indexes().Define(d)
 	if !d.SkipsScan {
 		c.Indexes().BeginBackfill(d, firstNewField)

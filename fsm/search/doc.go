@@ -8,6 +8,9 @@
 //
 // markup.go and summary.go have HIGHLIGHT and SUMMARIZE, cursor.go the pages of a cursor, and profile.go FT.PROFILE.
 //
+// FT.SPELLCHECK and its dictionaries are in spelling.go and dictionary.go. Suggestions are a data type, see
+// fsm/types/suggest. FT.CONFIG is a command of package server.
+//
 // Package text finds words and stems, and package vector compares vectors.
 //
 // The rules of package datatype hold here too.

@@ -30,11 +30,12 @@ type request struct {
 }
 
 func newRequest(c Call) request {
-	d, usual := queried(c), defaultsOf(c)
+	d, usual := queried(c), c.Defaults()
 	return request{
-		Call: c, definition: d, scoring: index.Scoring{Scorer: usual.scorer, TanhFactor: 4},
+		Call: c, definition: d, timeoutMs: usual.TimeoutMs,
+		scoring: index.Scoring{Scorer: usual.Scorer, TanhFactor: float64(usual.TanhFactor)},
 		options: query.Options{
-			Dialect: usual.dialect, Language: d.Language, Slop: query.AnySlop,
+			Dialect: usual.Dialect, Language: d.Language, Slop: query.AnySlop,
 			SynonymsOf: func(word []byte) (groups, others []string) { return c.Indexes().SynonymsOf(d, word) },
 		},
 	}

@@ -23,6 +23,7 @@
 //	r + name           the rows, by the ID of the document
 //	p + name           the items below
 //	x + field + name   the partitions of an HNSW field, see package partition
+//	w + name           a dictionary
 //	y + name           the synonyms
 //	b                  the cursors of the backfills
 //	v                  the names of the indexes whose vectors have to move
@@ -31,6 +32,7 @@
 // postings is named by the highest ID that it may have; the last one by 0xff.
 //
 //	0                      the head, see type Stats
+//	0  field               the failures of a field, in the same form
 //	1  hash of a key       the IDs of the keys with that hash
 //	2  field term block    postings: the difference to the ID before, and a count
 //	3  field stem term     nothing; the field has this form of the stem
@@ -59,4 +61,7 @@
 //	nearest.go   finds vectors
 //	score.go     BM25 and the other scorers
 //	rank.go      the scores of the hits, and the best ones
+//	words.go     the words of the query in a hit, for highlights
+//
+// FT.SPELLCHECK uses vocabulary.go and dictionary.go, and FT.INFO failures.go.
 package index
