@@ -138,7 +138,7 @@ func (x *Index) classOf(length float64) number {
 	return firstRegular
 }
 
-// rotate takes a regular vector. For the cosine, only its direction counts.
+// rotate takes a regular vector. For the cosine, only its direction counts. The result is valid until the next one.
 func (x *Index) rotate(blob []byte, length float64) []float32 {
 	if x.space.Metric == vector.Cosine {
 		return x.rotateTimes(blob, 1/length)
@@ -148,6 +148,10 @@ func (x *Index) rotate(blob []byte, length float64) []float32 {
 
 func (x *Index) rotateTimes(blob []byte, factor float64) []float32 {
 	x.Count(x.dimensions / 6)
-	x.Allocate(8 * x.dimensions)
-	return x.space.Rotate(blob, factor)
+	if x.rotated == nil {
+		x.Allocate(8 * x.dimensions)
+		x.rotated = make([]float32, x.dimensions)
+	}
+	x.space.Rotate(x.rotated, blob, factor)
+	return x.rotated
 }

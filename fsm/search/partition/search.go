@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"bytes"
 	"iter"
 	"math"
 	"math/bits"
@@ -127,7 +128,7 @@ func (s *scan) usualLength() float64 {
 // run scans the nearest partitions, in stages that double. It ends after a stage that has found nothing. No fixed budget
 // fits all data: tight clusters need a few partitions, and noise needs all.
 func (s *scan) run() {
-	const postingsPerLookup = 200
+	const postingsPerLookup = 64
 	if s.Only != nil && s.OnlyLen*postingsPerLookup < s.Len() {
 		s.lookUp()
 		return
@@ -156,21 +157,38 @@ func (s *scan) run() {
 	}
 }
 
-// lookUp estimates the few vectors that pass the filter.
+// lookUp estimates the few vectors that pass the filter. It sorts their homes, so it enters each partition once.
 func (s *scan) lookUp() {
+	const homeBytes, sortSteps = 16, 1
+	var homes []uint64
+	end := s.items.Rank([]byte{homeItem + 1})
 	for id := range s.Only {
-		first, end := s.items.Rank(homeName(Label{ID: id})), s.items.Rank(homeName(Label{ID: id + 1}))
-		for _, home := range s.items.Items(first, end) {
-			switch p, slot := homeOf(home); p {
-			case undefined:
-				s.add(vector.Candidate{ID: id, Low: math.Inf(1), High: math.Inf(1)})
-			case extreme:
-				s.add(vector.Candidate{ID: id, Low: math.Inf(-1), High: math.Inf(1)})
-			default:
-				s.enter(p)
-				block, _ := s.items.Item(s.blockName(p, slot))
-				s.estimate(block[slot%s.blockSlots*s.postingBytes:][:s.postingBytes])
+		first := homeName(Label{ID: id})
+		for name, home := range s.items.Items(s.items.Rank(first), end) {
+			if !bytes.Equal(name[:1+partAt], first[:1+partAt]) {
+				break
 			}
+			s.Count(sortSteps)
+			s.Allocate(homeBytes)
+			p, slot := homeOf(home)
+			homes = append(homes, uint64(p)<<32|uint64(slot))
+		}
+	}
+	slices.Sort(homes)
+	for i, home := range homes {
+		p, slot := number(home>>32), int(uint32(home))
+		block, _ := s.items.Item(s.blockName(p, slot))
+		posting := block[slot%s.blockSlots*s.postingBytes:][:s.postingBytes]
+		switch {
+		case p == undefined:
+			s.add(vector.Candidate{ID: idOf(posting), Low: math.Inf(1), High: math.Inf(1)})
+		case p == extreme:
+			s.add(vector.Candidate{ID: idOf(posting), Low: math.Inf(-1), High: math.Inf(1)})
+		default:
+			if i == 0 || number(homes[i-1]>>32) != p {
+				s.enter(p)
+			}
+			s.estimate(posting)
 		}
 	}
 }

@@ -37,6 +37,7 @@ type Index struct {
 
 	dimensions               int // after the rotation
 	postingBytes, blockSlots int
+	rotated                  []float32 // memory for one vector
 }
 
 // Open takes no items for an empty index.

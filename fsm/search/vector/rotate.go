@@ -13,7 +13,7 @@ import (
 // GroupDimensions is the length of one Hadamard transform. A rotated vector has a multiple of it.
 const GroupDimensions = 256
 
-// RotatedDimensions returns the length of a result of Rotate.
+// RotatedDimensions returns the length of a rotated vector.
 func (s Space) RotatedDimensions() int {
 	return (s.Dimensions + GroupDimensions - 1) / GroupDimensions * GroupDimensions
 }
@@ -28,13 +28,15 @@ func (s Space) Length(blob []byte) float64 {
 	return math.Sqrt(squares)
 }
 
-// Rotate multiplies a blob by a factor, and rotates it. It pads it with zeros. Then it thrice shuffles the dimensions,
-// flips some signs, and transforms each group.
-func (s Space) Rotate(blob []byte, factor float64) []float32 {
-	const rounds = 3
-	n := s.RotatedDimensions()
-	both := make([]float32, 2*n)
-	v, other := both[:n:n], both[n:]
+// Rotate multiplies a blob by a factor, and rotates it into dst, which has RotatedDimensions. It pads it with zeros.
+// Then it thrice shuffles the dimensions, flips some signs, and transforms each group.
+func (s Space) Rotate(dst []float32, blob []byte, factor float64) {
+	const rounds, usualDimensions = 3, 1536
+	n := len(dst)
+	v, other := make([]float32, usualDimensions), dst // on the stack
+	if n > len(v) {
+		v = make([]float32, n)
+	}
 	for i := range s.Dimensions {
 		v[i] = float32(s.Type.element(blob, i) * factor)
 	}
@@ -55,7 +57,6 @@ func (s Space) Rotate(blob []byte, factor float64) []float32 {
 		}
 		v, other = other, v
 	}
-	return v
 }
 
 // strideOf returns a step that visits each of n dimensions once. The golden ratio spreads neighbours over all groups.
@@ -88,8 +89,9 @@ func hadamard(group *[GroupDimensions]float32) {
 
 // rotatedBlob returns the direction of a regular vector after the rotation, with elements of the type Float32.
 func (s Space) rotatedBlob(blob []byte, length float64) []byte {
-	rotated := make([]byte, 0, 4*s.RotatedDimensions())
-	for _, x := range s.Rotate(blob, 1/length) {
+	v, rotated := make([]float32, s.RotatedDimensions()), make([]byte, 0, 4*s.RotatedDimensions())
+	s.Rotate(v, blob, 1/length)
+	for _, x := range v {
 		rotated = binary.LittleEndian.AppendUint32(rotated, math.Float32bits(x))
 	}
 	return rotated
