@@ -54,7 +54,8 @@ func (m *Machine) raiseLevel() {
 	if l.isLogged && l.inForce >= m.limits.HighestLevel || !m.Leads() {
 		return
 	}
-	logged, next := m.logLevel(), m.commonLevel()
+	logged := m.logLevel()
+	next := m.commonLevel(logged == 0 && m.snapshot.meta.Index == 0)
 	if next <= logged || logged == 0 && m.applied+1 < m.Core.TermStart() { // earlier entries may show the level
 		return
 	}
@@ -70,18 +71,20 @@ func (m *Machine) raiseLevel() {
 }
 
 // commonLevel returns the highest level that all members are known to support. A report counts for an
-// election timeout, because a silent member may return with an older version.
-func (m *Machine) commonLevel() uint64 {
+// election timeout, because a silent member may return with an older version. In a new cluster, a silent founder is
+// taken to have this version. Otherwise the first indexes would keep the forms of an old level.
+func (m *Machine) commonLevel(isNewCluster bool) uint64 {
 	level := m.limits.HighestLevel
 	for _, member := range m.Core.Members() {
-		if member.ID == m.Core.ID() {
-			continue
-		}
-		report := m.levels.reports.get(member.ID)
-		if m.ticks >= report.untilTick {
+		switch report := m.levels.reports.get(member.ID); {
+		case member.ID == m.Core.ID():
+		case m.ticks < report.untilTick:
+			level = min(level, report.highest)
+		case isNewCluster:
+			level = min(level, fsm.HighestLevel)
+		default:
 			return m.levels.inForce
 		}
-		level = min(level, report.highest)
 	}
 	return max(level, m.levels.inForce)
 }

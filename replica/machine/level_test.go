@@ -72,6 +72,17 @@ func TestLevelWaitsForMembersThatAreDown(t *testing.T) {
 	}
 }
 
+func TestOnlyANewClusterDoesNotWaitForASilentMember(t *testing.T) {
+	for snapshotIndex, want := range []uint64{fsm.HighestLevel, fsm.LevelEffects} {
+		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+		m.levels.isLogged, m.limits.HighestLevel, m.snapshot.meta.Index = false, fsm.HighestLevel, uint64(snapshotIndex)
+		lead(t, m)
+		if got := max(raisedTo(m), m.levels.raised); got != want {
+			t.Errorf("with a snapshot at %d, the first level is %d, want %d", snapshotIndex, got, want)
+		}
+	}
+}
+
 // A member with 0.4.0 needs the level. A write without the limit could take any memory.
 func TestALogWithoutEffectsGetsLevelAndLimitBeforeItsFirstWrite(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -88,7 +99,7 @@ func TestALogWithoutEffectsGetsLevelAndLimitBeforeItsFirstWrite(t *testing.T) {
 			disk.Entries = []raft.Entry{{Index: 1, Term: 1, Type: raft.EntryCommand, Data: test.earlier}}
 		}
 		m := machineOf(disk)
-		m.levels.isLogged, m.limits.HighestLevel, m.limits.MaxPinnedBytes = false, fsm.HighestLevel, 1<<30
+		m.levels.isLogged, m.limits.HighestLevel, m.limits.MaxPinnedBytes = false, fsm.LevelEffects, 1<<30
 		m.Submit(batchOf("SET a 1"))
 		var writes []raft.Write
 		for !m.Leads() {
