@@ -48,7 +48,7 @@ func (t *trial) send(s *server, count int, command func(i int) []string) (cpuUs 
 }
 
 // sendEach is send with a function for each reply.
-func (t *trial) sendEach(s *server, count int, command func(int) []string, visit func(int, resp.Value)) (cpuUs float64) {
+func (t *trial) sendEach(s *server, count int, command func(int) []string, visit func(int, resp.Value)) float64 {
 	const pipeline, cpuTickSeconds = 64, 0.01
 	if t.err != nil {
 		return 0

@@ -30,11 +30,13 @@ func (t *trial) storeVectors(d *dataset, memoryBytes int64) (s *server, insertUs
 }
 
 func (d *dataset) field(algorithm string) []string {
-	return strings.Fields(fmt.Sprint("VECTOR ", algorithm, " 6 TYPE FLOAT32 DISTANCE_METRIC COSINE DIM ", len(d.vectors[0])))
+	const format = "VECTOR %s 6 TYPE FLOAT32 DISTANCE_METRIC COSINE DIM %d"
+	return strings.Fields(fmt.Sprintf(format, algorithm, len(d.vectors[0])))
 }
 
 func (d *dataset) search(query string, i int) []string {
-	return []string{"FT.SEARCH", "documents", query, "NOCONTENT", "PARAMS", "2", "q", blobOf(d.queries[i]), "DIALECT", "2"}
+	blob := blobOf(d.queries[i])
+	return []string{"FT.SEARCH", "documents", query, "NOCONTENT", "PARAMS", "2", "q", blob, "DIALECT", "2"}
 }
 
 // knn returns the search for the nearest vectors among a percentage of them.
@@ -78,7 +80,8 @@ func (t *trial) inTurns(own, other func() float64) (ownMedian, otherMedian float
 // cpuOf returns a measurement that repeats the queries, because the CPU time of a process has coarse ticks.
 func (t *trial) cpuOf(s *server, query func(int) []string) func() float64 {
 	return func() float64 {
-		cpuUs, _ := t.send(s, max(queryCount, t.scaled(3*queryCount)), func(i int) []string { return query(i % queryCount) })
+		count := max(queryCount, t.scaled(3*queryCount))
+		cpuUs, _ := t.send(s, count, func(i int) []string { return query(i % queryCount) })
 		return cpuUs
 	}
 }
@@ -105,7 +108,9 @@ func (t *trial) besideVectorSets(d *dataset, quantization string) {
 			if percent < 100 {
 				options = append(options, "FILTER", fmt.Sprint(".n < ", percent), "FILTER-EF", "0")
 			}
-			similar = func(i int) []string { return append([]string{"VSIM", "v", "FP32", blobOf(d.queries[i])}, options...) }
+			similar = func(i int) []string {
+				return append([]string{"VSIM", "v", "FP32", blobOf(d.queries[i])}, options...)
+			}
 			_, theirs = t.ask(redis, truths[i], similar)
 			t.say("%s  Redis has the recall %.3f with EF %d", t.name, theirs, int(ef))
 		}

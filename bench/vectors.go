@@ -122,7 +122,8 @@ func (d *dataset) nearest(filters ...func(number int) bool) (all [][][]neighbour
 		for q, query := range d.queries {
 			n := neighbour{number, 1 - dot(v, query)}
 			for f, keeps := range filters {
-				if best := all[f][q]; (len(best) < neighbours || n.distance < best[neighbours-1].distance) && keeps(number) {
+				best := all[f][q]
+				if (len(best) < neighbours || n.distance < best[neighbours-1].distance) && keeps(number) {
 					best = append(best, n)
 					slices.SortFunc(best, func(a, b neighbour) int { return cmp.Compare(a.distance, b.distance) })
 					all[f][q] = best[:min(len(best), neighbours)]

@@ -8,8 +8,8 @@ import (
 	"redoubt/fsm/search/schema"
 )
 
-// Backfills and moves of vectors advance in entries without commands, which HasBackgroundWork asks for. So the writes of clients come
-// in between. The entry that begins a backfill also advances it, and that is enough for a small database.
+// Backfills and moves of vectors advance in entries without commands, which HasBackgroundWork asks for. So the writes
+// of clients come in between. The entry that begins a backfill also advances it, which is enough for a small database.
 
 // backfillDivisor: a backfill leaves 1/backfillDivisor of the memory to clients.
 const backfillDivisor = 16

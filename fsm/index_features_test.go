@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"redoubt/fsm/search"
 	"unicode/utf8"
 
 	"redoubt/fsm/registry"
@@ -310,7 +312,7 @@ func TestNewQueriesNeedTheRightToAllDocuments(t *testing.T) {
 	applyAlone(s, searchCommand("ACL SETUSER ann on +@all ~a*"))
 	for _, line := range []string{
 		"FT.HYBRID i SEARCH * VSIM @v $q PARAMS 2 q <0,0>", "FT.PROFILE i SEARCH QUERY *",
-		"FT.AGGREGATE i * _KEYS WITHCURSOR COUNT 1", "FT.AGGREGATE i * _PAGE 1 b LOAD *",
+		"FT.AGGREGATE i * _KEYS WITHCURSOR COUNT 1", "FT.AGGREGATE i * _ORIGIN 1anythingi _PAGE 1 b LOAD *",
 	} {
 		c := searchCommand(line)
 		c.User = s.users.Named("ann").ID
@@ -336,7 +338,11 @@ func TestAPageOfACursorCostsNoMoreInALargerIndex(t *testing.T) {
 		for n := range documents {
 			applyAlone(s, searchCommand(fmt.Sprintf("HSET k%d t sock%[1]d g x n %[1]d", n)))
 		}
-		page := searchCommand("FT.AGGREGATE i " + query + " _PAGE 2 k9 k7 LOAD 1 @n SORTBY 1 @n WITHCURSOR DIALECT 2")
+		page := searchCommand("FT.AGGREGATE i " + query + " LOAD 1 @n SORTBY 1 @n WITHCURSOR COUNT 2 DIALECT 2")
+		args := page.Args
+		page.Args = search.ForKeys(args)
+		origin := decodeReply([]byte(applyAlone(s, page))).([]any)[0].([]any)[1].(string)
+		page.Args = search.ForPage(args, []byte(origin), [][]byte{[]byte("k9"), []byte("k7")})
 		reply := applyAlone(s, inTransaction(searchCommand("SET x 1"), page)) // the steps of an entry are kept
 		if got := fmt.Sprint(decodeReply([]byte(reply))); got != "[OK [[2 [n 9] [n 7]] 0]]" {
 			t.Fatalf("the page of %s is %s", query, got)

@@ -46,7 +46,7 @@ func FuzzOptionsOfQueries(f *testing.F) {
 	f.Add("RETURN 3 $.n AS x SORTBY n DESC LIMIT 0 1 WITHSORTKEYS INKEYS 1 k FILTER n 0 5 GEOFILTER p 1 2 3 km")
 	f.Add("LOAD * APPLY split(@t) AS w GROUPBY 1 @w REDUCE QUANTILE 2 @n 0.5 AS q FILTER @q>0 SORTBY 2 @q ASC MAX 3")
 	f.Add("_KEYS LOAD * FILTER @n>0 WITHCURSOR COUNT 1")
-	f.Add("_PAGE 2 h k SORTBY 1 @n WITHCURSOR")
+	f.Add("_ORIGIN 1anythingi _PAGE 2 h k SORTBY 1 @n WITHCURSOR")
 	s := storeForFuzzing()
 	f.Fuzz(func(t *testing.T, options string) {
 		for _, begin := range []string{"FT.SEARCH hashes", "FT.SEARCH documents", "FT.AGGREGATE hashes", "FT.AGGREGATE documents"} {

@@ -33,7 +33,7 @@ func TestSearchesObeyTheSettings(t *testing.T) {
 		"FT.SEARCH i -@s:{closed}@c:{red} NOCONTENT", "[1 a]",
 		"FT.SEARCH i -@s:{closed}@c:{red} NOCONTENT DIALECT 1", "[2 a c]",
 		"FT.SEARCH i x NOCONTENT WITHSCORES", "[1 a 1]",
-		"REDOUBT SET search-default-scorer HAMMING", "must be one of",
+		"REDOUBT SET search-default-scorer NONE", "must be one of",
 		"REDOUBT SET search-timeout 1", "OK")
 	for i := range 5000 {
 		applyAlone(s, commandIn(0, "HSET", fmt.Sprint(i), "t", fmt.Sprint("word", i)))

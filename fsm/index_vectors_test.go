@@ -67,7 +67,8 @@ func blobOfFloats(v []float64) string {
 // write returns a command that gives a key new vectors.
 func (w *vectorWorld) write(key string) (_ Command, vectors [][]float64) {
 	n, _ := strconv.Atoi(key)
-	if vectors = [][]float64{w.vector()}; !w.isJSON {
+	vectors = [][]float64{w.vector()}
+	if !w.isJSON {
 		return commandIn(0, "HSET", key, "v", blobOfFloats(vectors[0]), "n", fmt.Sprint(n%100)), vectors
 	}
 	for w.rng.IntN(3) == 0 {
@@ -235,7 +236,8 @@ func TestApproximateSearchesFollowAllChanges(t *testing.T) {
 				found, wanted = found+some, wanted+all
 			}
 		}
-		if t.Logf("%d of %d were found", found, wanted); found*100 < wanted*98 || backgroundEntries == 0 {
+		t.Logf("%d of %d were found", found, wanted)
+		if found*100 < wanted*98 || backgroundEntries == 0 {
 			t.Errorf("that is too little, or no partition has split")
 		}
 		w.cluster.leader.UseTimeBudget(nil)
@@ -247,7 +249,8 @@ func TestApproximateSearchesFollowAllChanges(t *testing.T) {
 		if size := index.SizeOf(s.space, s.indexDB(), s.indexes.Named("i")); size.PinnedBytes+size.RowBytes > 200 {
 			t.Errorf("an empty index has %+v", size)
 		}
-		if w.apply(commandsOf("FT.DROPINDEX i")...); s.space.Len(s.indexDB()) > 0 {
+		w.apply(commandsOf("FT.DROPINDEX i")...)
+		if s.space.Len(s.indexDB()) > 0 {
 			t.Errorf("%d hidden keys stay", s.space.Len(s.indexDB()))
 		}
 	}
@@ -323,7 +326,8 @@ func TestASearchIsRefusedWhileVeryManyDocumentsWait(t *testing.T) {
 		t.Errorf("an index with fewer documents replies %q", reply)
 	}
 	dropping := restored(t, s)
-	if applyAlone(dropping, commandsOf("FT.DROPINDEX i DD")...); dropping.space.Len(0) > 0 {
+	applyAlone(dropping, commandsOf("FT.DROPINDEX i DD")...)
+	if dropping.space.Len(0) > 0 {
 		t.Error("the index cannot be dropped with its documents")
 	}
 	for documentsOf(s) < hashes/2 {

@@ -140,11 +140,13 @@ func TestASynonymCostsNoMoreAmongMany(t *testing.T) {
 	var first int64
 	for i := range 2000 {
 		applyAlone(s, commandsOf(fmt.Sprintf("FT.SYNUPDATE i g%d a%d b%d", i, i, i))...)
-		if first = cmp.Or(first, s.quota.steps); s.quota.steps > 2*first {
+		first = cmp.Or(first, s.quota.steps)
+		if s.quota.steps > 2*first {
 			t.Fatalf("update %d takes %d steps, and the first one %d", i, s.quota.steps, first)
 		}
 	}
-	if storeWith(t, s, "FT.DROPINDEX i"); s.space.Len(s.indexDB()) > 0 {
+	storeWith(t, s, "FT.DROPINDEX i")
+	if s.space.Len(s.indexDB()) > 0 {
 		t.Error("the synonyms outlive their index")
 	}
 }

@@ -12,7 +12,7 @@ func TestAHeadSnapshotIsNeverTakenForAnEmptyState(t *testing.T) {
 		file, last, _ = head.Next(file, 100)
 	}
 	restored, err := RestoreWithoutKeys(bytes.NewReader(file), s.config)
-	if err != nil || restored.Level() != HighestLevel || !bytes.Equal(headWithWaiters(restored), headWithWaiters(s)) {
+	if err != nil || restored.Level() != s.Level() || !bytes.Equal(headWithWaiters(restored), headWithWaiters(s)) {
 		t.Errorf("its head differs: %v", err)
 	}
 	if _, err := RestoreThin(bytes.NewReader(file), s.config); err == nil {

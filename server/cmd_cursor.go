@@ -70,6 +70,7 @@ func (c *conn) openCursor(reply []byte, args [][]byte, options search.CursorOpti
 		rest: parseAggregation(reply, c.proto), pageRows: cmp.Or(options.Count, search.DefaultPageRows),
 	}
 	if cu.rest.hasKeys() {
+		cu.origin = cu.rest.cutPage(1).keys()[0]
 		for _, arg := range args {
 			cu.args = append(cu.args, bytes.Clone(arg))
 		}
@@ -93,7 +94,7 @@ func (c *conn) loaderOf(cu *cursor) loader {
 	reads, rowBytes := c.consistency(), 0
 	return func(keys [][]byte) (page aggregation, errText string) {
 		c.socket.Detach()
-		f := commandOf(0, "FT.AGGREGATE", search.ForPage(cu.args, keys)[1:]...)
+		f := commandOf(0, "FT.AGGREGATE", search.ForPage(cu.args, cu.origin, keys)[1:]...)
 		f.User, f.Proto, f.NoTouch = cu.user, cu.proto, c.noTouch
 		b := batch.New()
 		b.Commands, b.Reads, b.MaxReplyBytes, b.IsAbandoned = []fsm.Command{f}, reads, c.maxOutput, c.isDead

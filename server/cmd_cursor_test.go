@@ -247,6 +247,20 @@ func TestACursorLoadsEachPageWhenItIsRead(t *testing.T) {
 	}
 }
 
+func TestACursorStaysWithItsIndexAndItsDialect(t *testing.T) {
+	t.Parallel()
+	w := withNumbers(t, start(t, nil), 6)
+	w.do(t, "FT.CREATE other PREFIX 1 o: SCHEMA n NUMERIC", "FT.ALIASADD alias numbers")
+	_, id := w.page(t, "FT.AGGREGATE alias -@n:[0,0]@n:[0,4] LOAD * WITHCURSOR COUNT 2")
+	w.do(t, "FT.ALIASUPDATE alias other", "CONFIG SET search-default-dialect 2")
+	if numbers, _ := w.page(t, "FT.CURSOR READ alias "+id+" COUNT 3"); numbers != "3 4 5" {
+		t.Errorf("the second page has %q", numbers)
+	}
+	_, id = w.page(t, "FT.AGGREGATE numbers * LOAD * WITHCURSOR COUNT 2")
+	w.do(t, "FT.DROPINDEX numbers", "FT.CREATE numbers PREFIX 1 m: SCHEMA n NUMERIC")
+	w.want(t, "FT.CURSOR READ numbers "+id, "-The index was dropped while the cursor was idle\r\n")
+}
+
 func TestAFullLastPageLeavesTheCursorOpen(t *testing.T) {
 	t.Parallel()
 	w := withNumbers(t, start(t, nil), 4)

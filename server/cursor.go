@@ -105,6 +105,7 @@ type cursor struct {
 	index   string // as the client has named it
 	proto   int
 	args    [][]byte // of the FT.AGGREGATE, if the rest has keys
+	origin  []byte   // see search.ForPage
 	maxIdle time.Duration
 	buffers *Buffers
 	expiry  *time.Timer

@@ -133,7 +133,7 @@ func (l *loader) index(d *schema.Definition) error {
 	}
 	after, err := l.outlines(names)
 	if err == nil {
-		l.verifyIndex(d, after, replies)
+		l.verifyIndex(d, after, commands, replies)
 	}
 	return err
 }
@@ -165,7 +165,7 @@ func (l *loader) indexCommands(d *schema.Definition, found []outline) (commands 
 }
 
 // verifyIndex takes found as indexCommands does. replies is nil if they were lost.
-func (l *loader) verifyIndex(d *schema.Definition, found []outline, replies []resp.Value) {
+func (l *loader) verifyIndex(d *schema.Definition, found []outline, commands []dbCommand, replies []resp.Value) {
 	if found[0].name != d.Name {
 		l.next.sum -= indexShare(d.Name)
 	}
@@ -175,6 +175,12 @@ func (l *loader) verifyIndex(d *schema.Definition, found []outline, replies []re
 		}
 		l.differences.add("%s", describeIndex(d.Name, how))
 		return
+	}
+	for i, reply := range replies { // an outline has no synonyms
+		if err := reply.Err(); err != nil && commands[i].name() == "FT.SYNUPDATE" {
+			l.differences.add("%s", describeIndexRefusal(commands[i], err))
+			return
+		}
 	}
 	l.indexes.add("%.200q", d.Name)
 	for i, alias := range d.Aliases {

@@ -1,8 +1,14 @@
 package transfer
 
 import (
+	"bytes"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
+
+	"redoubt/fsm/search/schema"
+	"redoubt/resp"
 )
 
 func TestSynonymsAndShapesTravelInAFile(t *testing.T) {
@@ -16,5 +22,19 @@ func TestSynonymsAndShapesTravelInAFile(t *testing.T) {
 		"DIALECT", "2")
 	if !slices.Contains(texts(reply), "a") {
 		t.Errorf("the search replies %+v", reply)
+	}
+}
+
+// A cluster below level 7 creates the index, and refuses only its synonyms.
+func TestRefusedSynonymsAreADifference(t *testing.T) {
+	var d *schema.Definition
+	if err := schema.Try(func(c schema.Context) { d = schema.Parse(c, bytes.Fields([]byte("i SCHEMA t TEXT"))) }); err != nil {
+		t.Fatal(err)
+	}
+	d = d.WithSynonyms([]schema.Synonym{{Word: "a", Group: "g"}})
+	l, replies := &loader{}, []resp.Value{{Type: '+', Str: "OK"}, {Type: '-', Str: resp.ErrLevel}}
+	l.verifyIndex(d, []outline{outlineOf(d)}, createIndex(d), replies)
+	if got := fmt.Sprint(l.differences); !strings.Contains(got, "FT.SYNUPDATE: "+resp.ErrLevel) {
+		t.Errorf("the differences are %s", got)
 	}
 }

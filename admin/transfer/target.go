@@ -300,7 +300,7 @@ func describeRefusal(args []string, why error) error {
 	hint := ""
 	switch name := strings.ToUpper(args[0]); {
 	case name == "HSETEX", name == "HPEXPIREAT", name == "HPERSIST",
-		name == "RESTORE" && strings.Contains(why.Error(), "version"):
+		name == "RESTORE" && strings.Contains(why.Error(), "payload version"):
 		hint = ". Fields of hashes that expire need Redis 8.0, Valkey 9.0 or redoubt"
 	case isUnknown(why) && (strings.HasPrefix(name, "FT.") || strings.HasPrefix(name, "JSON.")):
 		hint = ". JSON and search need Redis 8, Redis Stack or redoubt"

@@ -30,7 +30,7 @@ type diskCommand struct {
 	Duration time.Duration `placeholder:"TIME" default:"10s" help:"Length of one run."`
 	Previous string        `placeholder:"FILE" help:"The program of the release before, to compare starts with." shown:"none"`
 	Kvrocks  string        `placeholder:"FILE" help:"The program of Kvrocks." shown:"kvrocks in the path; skipped if there is none"`
-	Vectors  string        `placeholder:"FILE" help:"Real vectors in the format fvecs, for the scenario real-vectors." shown:"none"`
+	Vectors  string        `placeholder:"FILE" help:"Vectors in the format fvecs, for real-vectors." shown:"none"`
 	reportFlags
 }
 

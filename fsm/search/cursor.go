@@ -1,7 +1,10 @@
 package search
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/binary"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -9,6 +12,7 @@ import (
 	"redoubt/fsm/datatype"
 	"redoubt/fsm/search/index"
 	"redoubt/fsm/search/schema"
+	"redoubt/resp"
 )
 
 // The state knows no cursor: FT.AGGREGATE always replies the cursor 0. The node of the client keeps that reply, and
@@ -17,6 +21,9 @@ import (
 // The node may ask for keys instead, with ForKeys. It then gets the keys of the rows in their order, and later asks
 // for the rows of some of them, with ForPage. That repeats the query for these documents alone. So a document is left
 // out if it was deleted meanwhile, or matches no longer. IDs would be cheaper, but they do not outlast a backfill.
+//
+// An origin stands before the keys, and each page brings it back. So a page has the same index and dialect, even if an
+// alias or a setting has changed.
 
 // DefaultPageRows is the COUNT of a cursor that names none.
 const DefaultPageRows = 1000
@@ -69,7 +76,7 @@ func (o *CursorOptions) parse(a *schema.Args) bool {
 }
 
 // These options stand right after the query. They give no right that the command lacks without them.
-const keysOption, pageOption = "_KEYS", "_PAGE"
+const keysOption, originOption, pageOption = "_KEYS", "_ORIGIN", "_PAGE"
 
 // ForKeys returns an FT.AGGREGATE WITHCURSOR whose reply may have a key in the place of each row.
 func ForKeys(args [][]byte) [][]byte {
@@ -77,9 +84,32 @@ func ForKeys(args [][]byte) [][]byte {
 }
 
 // ForPage returns the FT.AGGREGATE that replies the rows for some keys of the reply to ForKeys.
-func ForPage(args, keys [][]byte) [][]byte {
-	option := [][]byte{[]byte(pageOption), strconv.AppendInt(nil, int64(len(keys)), 10)}
-	return slices.Concat(args[:3], option, keys, args[3:])
+func ForPage(args [][]byte, origin []byte, keys [][]byte) [][]byte {
+	options := [][]byte{[]byte(originOption), origin, []byte(pageOption), strconv.AppendInt(nil, int64(len(keys)), 10)}
+	return slices.Concat(args[:3], options, keys, args[3:])
+}
+
+// origin returns the digit of the dialect, the scope, and the name of the index.
+func (r *request) origin() []byte {
+	return slices.Concat([]byte(strconv.Itoa(r.options.Dialect)), scopeOf(r, r.definition), []byte(r.definition.Name))
+}
+
+// scopeOf returns a hash of what says which documents an index has.
+func scopeOf(c Call, d *schema.Definition) []byte {
+	c.Allocate(d.ArgumentBytes())
+	scope := fmt.Appendf(nil, "%t %q %q", d.IsJSON, d.Prefixes, d.FilterText)
+	return binary.BigEndian.AppendUint64(nil, c.Indexes().Space.Hash(scope))
+}
+
+// withOrigin returns a command on the index and with the dialect of an origin.
+func withOrigin(c Call, origin []byte, options [][]byte) Call {
+	const nameAt = 1 + 8
+	c.RefuseIf(len(origin) < nameAt, resp.ErrSyntax)
+	d := lookup(c, origin[nameAt:])
+	isSame := d != nil && bytes.Equal(scopeOf(c, d), origin[1:nameAt])
+	c.RefuseIf(!isSame, "The index was dropped while the cursor was idle")
+	head := [][]byte{c.Args()[0], origin[nameAt:], c.Args()[2], []byte("DIALECT"), origin[:1]}
+	return rewritten{c, slices.Concat(head, options)}
 }
 
 // cursorPart says what ForKeys or ForPage have added.
@@ -90,12 +120,14 @@ type cursorPart struct {
 
 // cutCursorPart returns the command as the client has sent it.
 func cutCursorPart(c Call) (_ Call, part cursorPart) {
-	switch a := argsFrom(c, 3); a.OneOf(keysOption, pageOption) {
+	switch a := argsFrom(c, 3); a.OneOf(keysOption, originOption) {
 	case keysOption:
 		return rewritten{c, slices.Concat(c.Args()[:3], a.Rest)}, cursorPart{mayReplyKeys: true}
-	case pageOption:
+	case originOption:
+		origin := a.Next(originOption)
+		c.RefuseIf(!a.Option(pageOption), resp.ErrSyntax)
 		part.keys = a.List(pageOption)
-		return rewritten{c, slices.Concat(c.Args()[:3], a.Rest)}, part
+		return withOrigin(c, origin, a.Rest), part
 	}
 	return c, part
 }
@@ -132,7 +164,7 @@ func (r *aggregateRequest) runForKeys() (reply func()) {
 	}
 	r.stages, r.loadsAll = r.stages[:last], false
 	r.sources = slices.DeleteFunc(r.sources, func(s source) bool { return !isUsed[s.column] })
-	var keys [][]byte
+	keys := [][]byte{r.origin()}
 	r.run(len(r.found.Hits), r.hitsOf(r.found.Hits), func(last row) bool {
 		keys = append(datatype.Grow(r, keys, 1, headerBytes), last.key)
 		return true

@@ -15,7 +15,7 @@ type Defaults struct {
 
 // DefaultScorers are the values of search-default-scorer. Their positions are stored, so a new one comes last.
 var DefaultScorers = []string{
-	"BM25STD", "BM25", "TFIDF", "TFIDF.DOCNORM", "DISMAX", "DOCSCORE", "BM25STD.NORM", "BM25STD.TANH",
+	"BM25STD", "BM25", "TFIDF", "TFIDF.DOCNORM", "DISMAX", "DOCSCORE", "BM25STD.NORM", "BM25STD.TANH", "HAMMING",
 }
 
 // settingCommands have their handlers in package server, which knows the parameters of the node too.

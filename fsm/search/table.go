@@ -143,7 +143,8 @@ func queryCommands() []Command {
 		{Run: search, Spec: command.Spec{
 			Name: "ft.search", Arity: -3, Class: command.Read, Flags: readFlags, Complexity: ofQuery,
 			Categories: command.CategoryRead,
-			Syntax: "index query [NOCONTENT] [VERBATIM] [NOSTOPWORDS] [WITHSCORES [EXPLAINSCORE]] [WITHPAYLOADS] [WITHSORTKEYS] " +
+			Syntax: "index query [NOCONTENT] [VERBATIM] [NOSTOPWORDS] [WITHSCORES [EXPLAINSCORE]] " +
+				"[WITHPAYLOADS] [WITHSORTKEYS] " +
 				"[INKEYS one document] [INFIELDS one attribute] [RETURN one attribute] [SLOP slop:integer] [INORDER] " +
 				"[LANGUAGE language] [SCORER scorer] [SORTBY attribute [ASC | DESC]] " +
 				"[SUMMARIZE [FIELDS one attribute] [FRAGS count:integer] [LEN count:integer] [SEPARATOR separator]] " +

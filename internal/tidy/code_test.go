@@ -98,7 +98,7 @@ var libraryUsers = map[string][]string{
 	"golang.org/x/term":                      {"admin/client"},
 	"golang.org/x/sys": {
 		"wal", "server/netpoll", "server/config", "replica/peer", "node", "node/tuning", "lab/cluster", "bench",
-		"fsm/search/vector", "admin/backup",
+		"fsm/search/vector", "fsm/search/partition", "admin/backup",
 	},
 }
 
@@ -118,8 +118,8 @@ var pure = strings.Fields(`
 
 // allowedInPure lists the packages of the standard library that pure packages may import.
 // math/rand/v2 is only allowed for its types, because the source of randomness is an argument.
-var allowedInPure = strings.Fields(`bufio bytes cmp crypto/sha1 crypto/sha256 crypto/subtle encoding/binary encoding/hex encoding/json/jsontext
-	errors fmt hash/crc32 hash/crc64 io iter maps math math/big
+var allowedInPure = strings.Fields(`bufio bytes cmp container/heap crypto/sha1 crypto/sha256 crypto/subtle
+	encoding/binary encoding/hex encoding/json/jsontext errors fmt hash/crc32 hash/crc64 io iter maps math math/big
 	math/bits math/rand/v2 regexp regexp/syntax slices sort strconv strings unicode unicode/utf8 unsafe`)
 
 // mayStartGoroutines lists the directories that may contain go statements.

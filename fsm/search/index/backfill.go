@@ -91,7 +91,8 @@ func (s *Store) setBackfills(backfills []Backfill) {
 	var encoded []byte
 	for _, b := range backfills {
 		s.Count(1 + len(b.Name)/128)
-		encoded = binary.AppendUvarint(wire.AppendSized(encoded, b.Name), uint64(b.FirstField)<<firstFieldShift|uint64(b.Cursor))
+		encoded = wire.AppendSized(encoded, b.Name)
+		encoded = binary.AppendUvarint(encoded, uint64(b.FirstField)<<firstFieldShift|uint64(b.Cursor))
 	}
 	if len(encoded) == 0 {
 		s.remove([]byte(backfillsKey))

@@ -34,7 +34,10 @@ func (s *Search) vectorSearchOf(q *query.Node) *vectorSearch {
 		f := q.Fields[0]
 		s.Count(f.Vector.Dimensions / 4)
 		s.Allocate(f.Vector.RotatedDimensions() * bytesPerDimension)
-		s.vectors[q] = &vectorSearch{s, q, f, f.Vector.NewQuery(q.Text), Document{}, make(map[ID]float64, usualMeasured)}
+		s.vectors[q] = &vectorSearch{
+			Search: s, node: q, field: f, target: f.Vector.NewQuery(q.Text),
+			distances: make(map[ID]float64, usualMeasured),
+		}
 	}
 	return s.vectors[q]
 }

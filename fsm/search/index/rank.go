@@ -12,7 +12,7 @@ import (
 // Scores returns the score of each of Hits.
 func (s *Search) Scores(by Scoring) []float64 { return by.normalized(s.rankingBy(by).scores(s.Hits)) }
 
-// Best returns the hits with the highest scores in their order, and these scores. Of equal ones, the oldest comes first.
+// Best returns the hits with the highest scores in their order, and these scores. Of equal ones, the oldest wins.
 //
 // Like MaxScore, it gives no score to a hit whose upper bound cannot reach the best ones. But it finds each bound from
 // the postings of the hit, and not from the maxima of whole lists. It has read those postings anyway, because a reply
@@ -40,21 +40,24 @@ func (s *Search) Best(by Scoring, most int) (ids []ID, scores []float64) {
 
 // Explain returns a summary of the score of some hits, and then a line for each of their words.
 func (s *Search) Explain(by Scoring, ids []ID) map[ID][]string {
-	const lineSteps, lineBytes = 10, 256
+	const (
+		summary = "%s: the sum of the words, or 1 without words, times the factor %.2f of the document"
+		ofWord  = "%.100s: %.2f = weight %.2f * score for frequency %.2f, length %d, %d of %d documents"
+
+		lineSteps, lineBytes = 10, 256
+	)
 	r, lines := s.rankingBy(by), map[ID][]string{}
 	s.Allocate(lineBytes * len(ids))
 	ids = s.sorted(slices.Clone(ids))
 	for i, length := range s.lengths(ids) {
 		s.Count(lineSteps + len(r.words))
-		own := []string{fmt.Sprintf("%s: the sum of the words, or 1 without words, times the factor %.2f of the document",
-			by.Scorer, r.factor(ids[i]))}
+		own := []string{fmt.Sprintf(summary, by.Scorer, r.factor(ids[i]))}
 		for _, w := range r.words {
 			if at, has := slices.BinarySearch(w.ids, ids[i]); has {
 				s.Count(lineSteps)
 				s.Allocate(lineBytes)
-				own = append(own, fmt.Sprintf("%.100s: %.2f = weight %.2f * score for frequency %.2f, length %d, %d of %d documents",
-					w.text, w.weight*w.score(w.frequencies[at], float64(length)), w.weight, w.frequencies[at], length,
-					w.documents, s.documents))
+				own = append(own, fmt.Sprintf(ofWord, w.text, w.weight*w.score(w.frequencies[at], float64(length)),
+					w.weight, w.frequencies[at], length, w.documents, s.documents))
 			}
 		}
 		lines[ids[i]] = own

@@ -13,7 +13,7 @@ import (
 
 const byWordItem, byGroupItem = 0, 1
 
-// pairName returns the name of an item. Without the second text, it returns what the names for the first one begin with.
+// pairName returns the name of an item. Without the second text, it returns what all names of the first begin with.
 func pairName(tag byte, first, second []byte) []byte {
 	return append(wire.AppendSized([]byte{tag}, first), second...)
 }
@@ -35,7 +35,8 @@ func (s *Store) AddSynonyms(d *schema.Definition, group []byte, words [][]byte) 
 func (s *Store) SynonymsOf(d *schema.Definition, word []byte) (groups, words []string) {
 	const headerBytes = 16
 	var c collection
-	if c.open(s, synonymsKey+d.Name); c.Len() == 0 {
+	c.open(s, synonymsKey+d.Name)
+	if c.Len() == 0 {
 		return nil, nil
 	}
 	eachSecond := func(tag byte, first []byte, visit func(second []byte)) {

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 
+	"redoubt/fsm/document"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/search/partition"
 	"redoubt/fsm/search/schema"
@@ -227,17 +228,42 @@ func (x *Index) readerOf(f *schema.Field) func(labels []partition.Label) iter.Se
 				}
 			}
 			x.Space.Fetch(DocumentsDB, keys)
-			var blobs [][]byte
-			for i, l := range labels {
-				if i == 0 || l.ID != labels[i-1].ID {
-					blobs = blobs[:0]
-					_ = x.eachValue(x.documentAt(keys[0], 0), f, func(blob []byte) { blobs = append(blobs, blob) })
-					keys = keys[1:]
-				}
-				if !yield(blobs[l.Part]) {
+			goesOn := true
+			for _, key := range keys {
+				d, id := x.documentAt(key, 0), labels[0].ID
+				x.eachVector(d, f, func(part int, blobOf func() []byte) bool {
+					if labels[0].Part == uint32(part) {
+						goesOn, labels = yield(blobOf()), labels[1:]
+					}
+					return goesOn && len(labels) > 0 && labels[0].ID == id
+				})
+				if !goesOn {
 					return
 				}
 			}
 		}
+	}
+}
+
+// eachVector is eachValue for an indexed document, but it parses only the vectors for which visit asks.
+func (x *Index) eachVector(d *Document, f *schema.Field, visit func(part int, blobOf func() []byte) (goesOn bool)) {
+	if !d.isJSON {
+		blob, _ := d.Field(f.Identifier)
+		visit(0, func() []byte { return blob })
+		return
+	}
+	part := 0
+	for n := range f.Path.Select(d.root) {
+		if n.Type() != document.Array {
+			continue
+		}
+		blobOf := func() (blob []byte) {
+			_ = x.visitVector(f, n, func(value []byte) { blob = value }) // it has passed before
+			return blob
+		}
+		if !visit(part, blobOf) {
+			return
+		}
+		part++
 	}
 }

@@ -11,18 +11,20 @@ import (
 // their rounding. With 8 bits, tight clusters far from zero would all get the same centre.
 type centre struct {
 	scale, squares float32
+	radius         float32 // the usual distance of its first members
 	integers       []byte
 }
 
-const centreHeadBytes = 8
+const centreHeadBytes = 12
 
-func encodeCentre(v []float32) []byte {
+func encodeCentre(v []float32, radius float32) []byte {
 	var largest, squares float32
 	for _, x := range v {
 		largest, squares = max(largest, x, -x), squares+float32(x*x)
 	}
 	scale := max(largest/math.MaxInt16, 0x1p-100)
-	b := appendFloat(appendFloat(make([]byte, 0, centreHeadBytes+2*len(v)), scale), squares)
+	b := make([]byte, 0, centreHeadBytes+2*len(v))
+	b = appendFloat(appendFloat(appendFloat(b, scale), squares), radius)
 	for _, x := range v {
 		b = binary.LittleEndian.AppendUint16(b, uint16(int16(math.Round(float64(x/scale)))))
 	}
@@ -30,7 +32,7 @@ func encodeCentre(v []float32) []byte {
 }
 
 func (x *Index) centreOf(b []byte) centre {
-	return centre{floatAt(b, 0), floatAt(b, 4), b[centreHeadBytes:][:2*x.dimensions]}
+	return centre{floatAt(b, 0), floatAt(b, 4), floatAt(b, 8), b[centreHeadBytes:][:2*x.dimensions]}
 }
 
 func (c centre) floats() []float32 {

@@ -186,7 +186,7 @@ func TestKernelsEqualTheirPlainTwins(t *testing.T) {
 		for i := range v {
 			v[i], middle[i], signs[i/8] = float32(rng.NormFloat64()), float32(rng.NormFloat64()), byte(rng.Uint32())
 		}
-		c := x.centreOf(encodeCentre(middle))
+		c := x.centreOf(encodeCentre(middle, 0))
 		if got, want := distance(v, c), plainDistance(v, c); got != want {
 			t.Errorf("%d dimensions: the distance is %v, want %v", n, got, want)
 		}
@@ -222,8 +222,11 @@ func TestEachVectorKeepsOneRightPosting(t *testing.T) {
 				l := Label{1<<47 + rng.Uint64N(600), rng.Uint32N(3)}
 				if _, has := m.blobs[l]; phase%4 < 2 {
 					m.set(l, m.blobOf(elements()))
-				} else if delete(m.blobs, l); m.Remove(l) != has {
-					t.Fatalf("Remove does not say %t", has)
+				} else {
+					delete(m.blobs, l)
+					if m.Remove(l) != has {
+						t.Fatalf("Remove does not say %t", has)
+					}
 				}
 				if rng.IntN(100) < drains && m.IsDraining() {
 					m.drainSome()
@@ -239,7 +242,8 @@ func TestEachVectorKeepsOneRightPosting(t *testing.T) {
 		for l := range m.blobs {
 			m.Remove(l)
 		}
-		if m.drainAll(); len(m.stored.names) > 0 {
+		m.drainAll()
+		if len(m.stored.names) > 0 {
 			t.Errorf("%d items stay", len(m.stored.names))
 		}
 	}
@@ -271,8 +275,10 @@ func shapes(rng *rand.Rand) map[string]func() []float64 {
 		"a plane":                  clustered(2, 20, 1, 0.5),
 		"tight clusters far apart": clustered(16, 3, 300, 1),
 		"one large dimension":      changed(func(v []float64) { v[0] += 48 }),
+		"nearly a line":            changed(func(v []float64) { v[0] = 10_000 * rng.Float64() }),
+		"noise of unequal lengths": func() []float64 { return normal(rng, 16, math.Exp(rng.NormFloat64())) },
 		"unequal lengths": changed(func(v []float64) {
-			factor := math.Exp(rng.NormFloat64() / 2)
+			factor := math.Exp(rng.NormFloat64())
 			for i := range v {
 				v[i] *= factor
 			}
@@ -306,6 +312,11 @@ func TestRecall(t *testing.T) {
 				share, _ = m.recall(Request{Blob: query, Accepts: func(id uint64) bool { return id%20 == 0 }}, k)
 				filtered += share / queries
 			}
+			for id := uint64(0); id < count && metric != vector.IP; id += count / 10 {
+				if share, _ := m.recall(Request{Blob: m.blobs[Label{ID: id}]}, 1); share < 1 {
+					t.Errorf("%s, %v: vector %d does not find itself", name, metric, id)
+				}
+			}
 			slices.Sort(measured)
 			partitions := m.count(centreItem)
 			t.Logf("%s, %v: recall %.3f, with a filter %.3f, %d candidates, %d partitions, %d reads",
@@ -313,6 +324,30 @@ func TestRecall(t *testing.T) {
 			if min(recall, filtered) < 0.9 || measured[queries/4] > count/10 || partitions > count/50 || m.reads > 4*count {
 				t.Errorf("%s, %v: that is too little or too much", name, metric)
 			}
+		}
+	}
+}
+
+// One transaction may add any number of vectors before the first of them moves.
+func TestDrainCatchesUpWithABulkOfInserts(t *testing.T) {
+	slow.Test(t)
+	const count = 12_000
+	all := shapes(newRandom(t))
+	all["equal"] = func() []float64 { return []float64{1, 2} }
+	for _, name := range []string{"clusters", "a third are equal", "equal"} {
+		m := newModel(vector.Space{Dimensions: len(all[name]())})
+		for id := range uint64(count) {
+			m.set(Label{ID: id}, m.blobOf(all[name]()))
+		}
+		m.drainAll()
+		m.check(t)
+		recall := 0.0
+		for range 20 {
+			share, _ := m.recall(Request{Blob: m.blobOf(all[name]())}, 10)
+			recall += share / 20
+		}
+		if partitions := m.count(centreItem); recall < 0.9 || partitions < count/300 || partitions > count/50 || m.reads > 15*count {
+			t.Errorf("%s: the recall is %.2f, with %d partitions and after %d reads", name, recall, partitions, m.reads)
 		}
 	}
 }
@@ -366,7 +401,7 @@ func TestCodesAreFrozen(t *testing.T) {
 			fmt.Fprint(hash, m.stored.names, m.stored.values)
 		}
 	}
-	if got := fmt.Sprintf("%x", hash.Sum(nil)[:8]); got != "fee6ce0af5f239b3" {
+	if got := fmt.Sprintf("%x", hash.Sum(nil)[:8]); got != "c34d88e82adc89b0" {
 		t.Errorf("the items have the checksum %s", got)
 	}
 }

@@ -25,18 +25,19 @@ type Request struct {
 // DefaultEffort finds more than 95 % of the ten nearest vectors in hard data.
 const DefaultEffort = 10
 
-// byDistance returns the partitions whose centres are at some positions, the nearest to a vector first. With
-// isByProduct, it is the one with the highest inner product.
-func (x *Index) byDistance(v []float32, from, to int, isByProduct bool) iter.Seq[number] {
-	const comparisonsPerStep = 16
+// byDistance returns the partitions whose centres are at some positions, the nearest to a vector first. With the
+// length of the vector, it is the one whose members probably have the highest inner products. Long vectors lie in
+// wide partitions, and reach far beyond their centres.
+func (x *Index) byDistance(v []float32, from, to int, length float32) iter.Seq[number] {
+	const comparisonsPerStep, reachPerRadius = 16, 1
 	x.Count((to - from) * bits.Len(uint(to-from)) / comparisonsPerStep)
 	x.Allocate(8 * (to - from))
 	keys := make([]uint64, 0, to-from) // integers sort much faster than structs
 	for name, value := range x.items.Items(from, to) {
 		c := x.centreOf(value)
 		d := distance(v, c)
-		if isByProduct {
-			d -= c.squares
+		if length > 0 {
+			d -= c.squares + float32(length*c.radius*reachPerRadius)
 		}
 		order := math.Float32bits(d)
 		order ^= uint32(int32(order)>>31) | 1<<31 // so negative numbers come first
@@ -61,6 +62,7 @@ type scan struct {
 	hasMetRange   bool // in the current stage
 
 	query            []float32 // rotated
+	productLength    float32   // of that query, if the metric is the inner product
 	offset, factor   float64   // turn the result of the formula of encode into a distance
 	deviations       float64   // how many standard errors the bounds are away from the estimate
 	stageEnd, passed int       // postings that pass the filter
@@ -99,7 +101,8 @@ func (s *scan) begin(deviations float64) bool {
 		vectors = min(vectors, s.OnlyLen)
 	}
 	s.stageEnd = int(firstStageFactor * math.Sqrt(float64(vectors)) * effort)
-	s.difference, s.starts, s.sums = make([]int8, s.dimensions), make([]int32, s.blockSlots), make([]int32, s.blockSlots)
+	s.difference = make([]int8, s.dimensions)
+	s.starts, s.sums = make([]int32, s.blockSlots), make([]int32, s.blockSlots)
 	switch s.space.Metric {
 	case vector.L2:
 		s.query, s.factor = s.rotate(s.Blob, length), 1
@@ -108,7 +111,7 @@ func (s *scan) begin(deviations float64) bool {
 	case vector.IP: // the length of the query changes no order, and the errors are least near the vectors
 		near := s.usualLength()
 		s.query, s.factor = s.rotateTimes(s.Blob, near/length), length/near/2
-		s.offset = 1 - float64(s.factor*near*near)
+		s.offset, s.productLength = 1-float64(s.factor*near*near), float32(near)
 	}
 	return true
 }
@@ -125,8 +128,8 @@ func (s *scan) usualLength() float64 {
 	return 1
 }
 
-// run scans the nearest partitions, in stages that double. It ends after a stage that has found nothing. No fixed budget
-// fits all data: tight clusters need a few partitions, and noise needs all.
+// run scans the nearest partitions, in stages that double. It ends after a stage that has found nothing. No fixed
+// budget fits all data: tight clusters need a few partitions, and noise needs all.
 func (s *scan) run() {
 	const postingsPerLookup = 64
 	if s.Only != nil && s.OnlyLen*postingsPerLookup < s.Len() {
@@ -137,7 +140,7 @@ func (s *scan) run() {
 	s.addAll(s.blocks(extreme), math.Inf(-1))
 	from, to := s.items.Rank([]byte{centreItem}), s.items.Rank([]byte{drainingItem + 1})
 	limit, end := math.Inf(1), s.items.Rank([]byte{homeItem})
-	for p := range s.byDistance(s.query, from, to, s.space.Metric == vector.IP) {
+	for p := range s.byDistance(s.query, from, to, s.productLength) {
 		isBlurred := s.enter(p)
 		if s.passed >= s.stageEnd && !isBlurred {
 			if s.nearest.Limit == limit && !math.IsInf(limit, 1) && !s.hasMetRange {
@@ -262,7 +265,8 @@ func (x *Index) Nearest(r Request, c *vector.Candidates) {
 // search for the nearest would, and further while it meets vectors within the reach.
 func (x *Index) Within(r Request, radius, reach float64, visit func(id uint64)) {
 	const guides, deviations = 10, 3
-	s := scan{Index: x, Request: r, nearest: vector.NewCandidates(x, guides), radius: radius, reach: reach, visit: visit}
+	nearest := vector.NewCandidates(x, guides)
+	s := scan{Index: x, Request: r, nearest: nearest, radius: radius, reach: reach, visit: visit}
 	if s.begin(deviations) {
 		s.run()
 	}

@@ -6,122 +6,98 @@ import (
 	"iter"
 	"math"
 	"slices"
-
-	"redoubt/fsm/search/vector"
 )
 
-// split gives a full partition two successors, and lets it drain.
-func (x *Index) split(p number) {
-	const maxSamples = 320
-	var samples [][]byte
-	every, slot := 1+x.slots(p)/maxSamples, 0
-	for _, block := range x.blocks(p) {
-		for posting := range slices.Chunk(block, x.postingBytes) {
-			if slot%every == 0 {
-				samples = append(samples, posting)
-			}
-			slot++
-		}
+// IsDraining reports whether Drain has work.
+func (x *Index) IsDraining() bool { return x.count(drainingItem)+x.count(fullItem) > 0 }
+
+// Drain moves some vectors out of a partition that drains. If there is none, it splits one that is full. read yields
+// the blobs of labels, in their order. These are sorted.
+//
+// It comes to an end: only a successor becomes full by it, and that has at most three quarters of its parent.
+func (x *Index) Drain(read func(labels []Label) iter.Seq[[]byte]) {
+	const movedSlots = 64
+	first, end := x.span(drainingItem)
+	if first == end {
+		x.split(read)
+		return
 	}
-	middle := x.centreOfPartition(p).floats()
-	a, b := x.twoMeans(samples)
-	for i := range middle {
-		a[i], b[i] = a[i]+middle[i], b[i]+middle[i]
+	var d drain
+	for name, value := range x.items.Items(first, first+1) {
+		d = drainOf(name, value)
 	}
-	successor := x.addCentre(a)
-	x.addCentre(b)
-	x.beginDrain(p, successor)
+	x.move(d, x.take(d.number, movedSlots, read))
 }
 
-// twoMeans divides postings into two groups, and returns their means relative to the centre. Each group has at least
-// 30 %. The signs stand in for the vectors: their errors cancel in a mean, and no document is read.
-func (x *Index) twoMeans(postings [][]byte) (a, b []float32) {
-	const rounds = 5
-	type member struct {
-		posting []byte
-		side    float32 // above 0: nearer to b
-	}
-	n := len(postings)
-	members := make([]member, n)
-	for i := range members {
-		members[i].posting = postings[i]
-	}
-	mean := func(group []member) []float32 {
-		x.Count(len(group) * x.dimensions / 64)
-		x.Allocate(8 * x.dimensions)
-		sum := make([]float32, x.dimensions)
-		for _, m := range group {
-			addSigns(sum, m.posting[signsAt:], floatAt(m.posting, factorAt)/float32(len(group)))
-		}
-		return sum
-	}
-	a, b = mean(members[:1]), mean(members[n/2:n/2+1])
-	direction := make([]int8, x.dimensions)
-	for range rounds {
-		from, to := x.centreOf(encodeCentre(a)), x.centreOf(encodeCentre(b))
-		unit, sum := roundedDifference(direction, b, from, distance(b, from))
-		cut := 0
-		for i, m := range members {
-			product := float32(2*signSum(m.posting[signsAt:], direction)-sum) * unit
-			members[i].side = float32(floatAt(m.posting, factorAt)*product) - (to.squares-from.squares)/2
-			if members[i].side < 0 {
-				cut++
-			}
-		}
-		slices.SortStableFunc(members, func(p, q member) int { return cmp.Compare(p.side, q.side) })
-		cut = min(max(cut, n*3/10), n*7/10)
-		a, b = mean(members[:cut]), mean(members[cut:])
-	}
-	return a, b
+// drain is a partition that takes no new vectors.
+type drain struct {
+	number    number
+	successor number // the first of two; 0: it dissolves
+	slots     int    // that it had when it began to drain
 }
 
-// addSigns adds a magnitude with each of the signs to sum.
-func addSigns(sum []float32, signs []byte, magnitude float32) {
-	bySign := [2]float32{-magnitude, magnitude}
-	for first := 0; first < len(sum); first += vector.GroupDimensions {
-		group := (*[vector.GroupDimensions]float32)(sum[first:])
-		for j, bits := range (*[lanes]byte)(signs[first/8:]) {
-			for b := range 8 {
-				group[b*lanes+j] += bySign[bits>>b&1]
-			}
-		}
-	}
+func drainOf(name, value []byte) drain {
+	tail := value[len(value)-8:]
+	return drain{numberAt(name), number(binary.LittleEndian.Uint32(tail)), int(binary.LittleEndian.Uint32(tail[4:]))}
 }
 
 // beginDrain does nothing for a partition without a centre, or one that drains already.
-func (x *Index) beginDrain(p, successor number) {
-	if value, found := x.items.Item(nameOf(centreItem, p)); found {
-		x.items.SetItem(nameOf(drainingItem, p), binary.LittleEndian.AppendUint32(slices.Clone(value), uint32(successor)))
-		x.items.RemoveItem(nameOf(centreItem, p))
+func (x *Index) beginDrain(d drain) {
+	if value, found := x.items.Item(nameOf(centreItem, d.number)); found {
+		value = binary.LittleEndian.AppendUint32(slices.Clone(value), uint32(d.successor))
+		x.items.SetItem(nameOf(drainingItem, d.number), binary.LittleEndian.AppendUint32(value, uint32(d.slots)))
+		x.items.RemoveItem(nameOf(centreItem, d.number))
 	}
 }
 
-// dissolveIfSmall takes the number of postings. It keeps the last partition unless that is empty.
-func (x *Index) dissolveIfSmall(p number, slots int) {
-	if slots == 0 {
+// noteSize lets a partition split, dissolve or vanish if it has so many postings. The last one does not dissolve.
+func (x *Index) noteSize(p number, slots int) {
+	switch maxSlots := x.maxSlots(); {
+	case p < firstRegular:
+	case slots == 0:
 		x.items.RemoveItem(nameOf(centreItem, p))
-	} else if slots < x.maxSlots()/8 && x.count(centreItem) > 1 {
-		x.beginDrain(p, 0)
+	case slots < maxSlots/8 && x.count(centreItem) > 1:
+		x.beginDrain(drain{number: p})
+	case slots > maxSlots:
+		x.items.SetItem(nameOf(fullItem, p), nil)
 	}
 }
 
-// IsDraining reports whether Drain has work.
-func (x *Index) IsDraining() bool { return x.count(drainingItem) > 0 }
-
-// Drain moves some vectors out of a partition that drains. read yields the blobs of labels, in their order. These are
-// sorted. Drain splits no partition, so it comes to an end.
-func (x *Index) Drain(read func(labels []Label) iter.Seq[[]byte]) {
-	const movedSlots = 64
-	first, _ := x.span(drainingItem)
-	var p, successor number
-	var middle []float32
-	for name, value := range x.items.Items(first, first+1) {
-		p, middle = numberAt(name), x.centreOf(value).floats()
-		successor = number(binary.LittleEndian.Uint32(value[len(value)-4:]))
+// split gives the first full partition two successors, and moves the members from which it has made their centres.
+//
+// It needs their vectors. The signs would give nearly the same means. But the errors of a code are only random if its
+// centre does not depend on the signs of the rotation.
+func (x *Index) split(read func(labels []Label) iter.Seq[[]byte]) {
+	const sampleSlots, minSampleSlots, maxSampleBytes = 288, 32, 2 << 20
+	var d drain
+	first, _ := x.span(fullItem)
+	for name := range x.items.Items(first, first+1) {
+		d.number = numberAt(name)
 	}
+	x.items.RemoveItem(nameOf(fullItem, d.number))
+	d.slots = x.slots(d.number)
+	if _, hasCentre := x.items.Item(nameOf(centreItem, d.number)); !hasCentre || d.slots <= x.maxSlots() {
+		return
+	}
+	members := x.take(d.number, min(sampleSlots, max(minSampleSlots, maxSampleBytes/(4*x.dimensions))), read)
+	a, b := x.twoMeans(members)
+	d.successor = x.addCentre(a)
+	x.addCentre(b)
+	x.beginDrain(d)
+	x.move(d, members)
+}
+
+// member is a rotated vector on its way to another partition.
+type member struct {
+	Label
+	vector []float32
+	side   float32 // for twoMeans
+}
+
+// take removes the last blocks of a partition, with about so many postings. Their homes stay.
+func (x *Index) take(p number, most int, read func(labels []Label) iter.Seq[[]byte]) (members []member) {
 	var labels []Label
-	slots := x.slots(p)
-	for slots > 0 && len(labels) < movedSlots {
+	for slots := x.slots(p); slots > 0 && len(labels) < most; {
 		name := x.blockName(p, slots-1)
 		block, _ := x.items.Item(name)
 		for posting := range slices.Chunk(block, x.postingBytes) {
@@ -129,70 +105,121 @@ func (x *Index) Drain(read func(labels []Label) iter.Seq[[]byte]) {
 		}
 		x.items.RemoveItem(name)
 	}
-	if len(labels) > 0 {
-		slices.SortFunc(labels, func(a, b Label) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Part, b.Part)) })
-		x.move(labels, read(labels), x.neighbours(middle))
+	slices.SortFunc(labels, func(a, b Label) int {
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Part, b.Part))
+	})
+	for blob := range read(labels) {
+		x.Allocate(4 * x.dimensions)
+		v := slices.Clone(x.rotate(blob, x.space.Length(blob)))
+		members = append(members, member{Label: labels[len(members)], vector: v})
 	}
-	if slots > 0 {
-		return
-	}
-	x.items.RemoveItem(nameOf(drainingItem, p))
-	if successor != 0 {
-		x.dissolveIfSmall(successor, x.slots(successor))
-		x.dissolveIfSmall(successor+1, x.slots(successor+1))
-	}
-}
-
-// neighbour is a partition that may take the members of one that drains.
-type neighbour struct {
-	number   number
-	centre   centre
-	slots    int
-	postings []byte // that it gets
-}
-
-// neighbours returns the nearest partitions that do not drain. It adds one if there is none.
-func (x *Index) neighbours(v []float32) (list []neighbour) {
-	const most = 32
-	if x.count(centreItem) == 0 {
-		x.addCentre(v)
-	}
-	from, to := x.span(centreItem)
-	for p := range x.byDistance(v, from, to, false) {
-		list = append(list, neighbour{number: p, centre: x.centreOfPartition(p), slots: x.slots(p)})
-		if len(list) == most {
-			break
-		}
-	}
-	return list
-}
-
-// move gives each vector to its nearest neighbour. One that is nearly full comes last: otherwise many equal vectors
-// would all go to one partition, which would split again at once.
-func (x *Index) move(labels []Label, blobs iter.Seq[[]byte], neighbours []neighbour) {
-	fullBytes := x.maxSlots() * 7 / 8 * x.postingBytes
-	for blob := range blobs {
-		v := x.rotate(blob, x.space.Length(blob))
-		x.Count(len(neighbours) * x.dimensions / 1024)
-		var best *neighbour
-		least := math.Inf(1)
-		for i := range neighbours {
-			n := &neighbours[i]
-			d := float64(distance(v, n.centre))
-			if n.slots*x.postingBytes+len(n.postings) >= fullBytes {
-				d = (d + 1) * math.MaxFloat32
-			}
-			if d < least {
-				best, least = n, d
-			}
-		}
-		best.postings = append(best.postings, x.encode(labels[0], v, best.centre)...)
-		labels = labels[1:]
-	}
-	if len(labels) > 0 {
+	if len(members) < len(labels) {
 		panic("partition: a posting has no vector")
 	}
-	for _, n := range neighbours {
-		x.push(n.number, n.slots, n.postings)
+	return members
+}
+
+// twoMeans divides members into two groups, and returns their encoded centres. Each group has at least 30 %.
+func (x *Index) twoMeans(members []member) (a, b []byte) {
+	const rounds = 4
+	n := len(members)
+	a, b = x.centreOfGroup(members[:1]), x.centreOfGroup(members[n/2:n/2+1])
+	for range rounds {
+		cut := 0
+		for i, m := range members {
+			members[i].side = distance(m.vector, x.centreOf(a)) - distance(m.vector, x.centreOf(b))
+			if members[i].side < 0 {
+				cut++
+			}
+		}
+		slices.SortStableFunc(members, func(p, q member) int { return cmp.Compare(p.side, q.side) })
+		cut = min(max(cut, n*3/10), n*7/10)
+		a, b = x.centreOfGroup(members[:cut]), x.centreOfGroup(members[cut:])
+	}
+	return a, b
+}
+
+func (x *Index) centreOfGroup(group []member) (encoded []byte) {
+	x.Count((1 + len(group)) * x.dimensions / 64)
+	x.Allocate(8 * x.dimensions)
+	mean := slices.Clone(group[0].vector) // sums of the differences to it lose no digits
+	sums := make([]float32, len(mean))
+	for _, m := range group {
+		for i, element := range m.vector[:len(sums)] {
+			sums[i] += element - mean[i]
+		}
+	}
+	for i := range mean {
+		mean[i] += sums[i] / float32(len(group))
+	}
+	c, squares := x.centreOf(encodeCentre(mean, 0)), 0.0
+	for _, m := range group {
+		squares += float64(distance(m.vector, c))
+	}
+	return encodeCentre(mean, float32(math.Sqrt(squares/float64(len(group)))))
+}
+
+// target is a partition that may take the members of one that drains.
+type target struct {
+	number          number
+	centre          centre
+	slots, maxSlots int
+	postings        []byte // that it gets
+}
+
+// targetsOf returns the successors and the nearest other partitions that do not drain. It adds one if there is none.
+func (x *Index) targetsOf(d drain) (targets []target) {
+	const neighbours = 32
+	middle := x.centreOfPartition(d.number).floats()
+	if x.count(centreItem) == 0 {
+		x.addCentre(encodeCentre(middle, 0))
+	}
+	from, to := x.span(centreItem)
+	usualSlots, rank := x.maxSlots()*7/8, 0
+	for p := range x.byDistance(middle, from, to, 0) {
+		rank++
+		switch {
+		case d.successor != 0 && (p == d.successor || p == d.successor+1):
+			targets = append(targets, target{p, x.centreOfPartition(p), x.slots(p), max(usualSlots, d.slots*3/4), nil})
+		case rank <= neighbours:
+			targets = append(targets, target{p, x.centreOfPartition(p), x.slots(p), usualSlots, nil})
+		}
+	}
+	return targets
+}
+
+// move gives each member to its nearest target. One that is nearly full comes last: otherwise many equal vectors would
+// all go to one partition, which would split again at once. Then it ends the drain if nothing is left.
+func (x *Index) move(d drain, members []member) {
+	var targets []target
+	if len(members) > 0 {
+		targets = x.targetsOf(d)
+	}
+	for _, m := range members {
+		x.Count(len(targets) * x.dimensions / 1024)
+		var best *target
+		least := math.Inf(1)
+		for i := range targets {
+			t := &targets[i]
+			cost := float64(distance(m.vector, t.centre))
+			if t.slots+len(t.postings)/x.postingBytes >= t.maxSlots {
+				cost = (cost + 1) * math.MaxFloat32
+			}
+			if cost < least {
+				best, least = t, cost
+			}
+		}
+		best.postings = append(best.postings, x.encode(m.Label, m.vector, best.centre)...)
+	}
+	for _, t := range targets {
+		x.push(t.number, t.slots, t.postings)
+	}
+	if x.slots(d.number) > 0 {
+		return
+	}
+	x.items.RemoveItem(nameOf(drainingItem, d.number))
+	if d.successor != 0 {
+		x.noteSize(d.successor, x.slots(d.successor))
+		x.noteSize(d.successor+1, x.slots(d.successor+1))
 	}
 }

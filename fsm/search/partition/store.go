@@ -23,6 +23,7 @@ type Items interface {
 
 // The first byte of the name of an item.
 const (
+	fullItem     = 0
 	centreItem   = 1
 	drainingItem = 2
 	blockItem    = 3
@@ -156,12 +157,12 @@ func (x *Index) Add(l Label, blob []byte) {
 	v := x.rotate(blob, length)
 	p, found := x.nearestCentre(v)
 	if !found {
-		p = x.addCentre(v)
+		p = x.addCentre(encodeCentre(v, 0))
 	}
 	slots := x.slots(p)
 	x.push(p, slots, x.encode(l, v, x.centreOfPartition(p)))
 	if slots >= x.maxSlots() {
-		x.split(p)
+		x.noteSize(p, slots+1)
 	}
 }
 
@@ -177,7 +178,7 @@ func (x *Index) nearestCentre(v []float32) (p number, found bool) {
 }
 
 // addCentre gives the partition a higher number than all others have.
-func (x *Index) addCentre(v []float32) number {
+func (x *Index) addCentre(encoded []byte) number {
 	p := number(firstRegular)
 	for _, tag := range []byte{centreItem, drainingItem} {
 		from, to := x.span(tag)
@@ -185,7 +186,7 @@ func (x *Index) addCentre(v []float32) number {
 			p = max(p, numberAt(name)+1)
 		}
 	}
-	x.items.SetItem(nameOf(centreItem, p), encodeCentre(v))
+	x.items.SetItem(nameOf(centreItem, p), encoded)
 	return p
 }
 
@@ -206,6 +207,6 @@ func (x *Index) Remove(l Label) (found bool) {
 		x.items.SetItem(name, block)
 		x.setHome(last, p, slot)
 	}
-	x.dissolveIfSmall(p, slots-1)
+	x.noteSize(p, slots-1)
 	return true
 }

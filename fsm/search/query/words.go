@@ -195,14 +195,7 @@ func (p *parser) phraseOfTokens() *Node {
 		if words < 2 && p.isStopWord(p.next) { // clients know this error of Redis, and explain it
 			p.fail()
 		}
-		t := p.expect(wordToken, numberToken)
-		source = append(source, ' ')
-		for _, b := range t.text {
-			if t.kind == numberToken && !isWordByte(b) {
-				source = append(source, '\\')
-			}
-			source = append(source, b)
-		}
+		source = append(append(source, ' '), p.expect(wordToken, numberToken).text...)
 	}
 	return p.phrase(source)
 }

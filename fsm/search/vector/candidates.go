@@ -14,7 +14,7 @@ type Counter interface {
 	Allocate(bytes int)
 }
 
-// Candidate has the bounds for the distance of one vector. Several vectors may belong to one ID, and the nearest counts.
+// Candidate has the bounds for the distance of one vector. An ID may have several, and the nearest counts.
 type Candidate struct {
 	ID        uint64
 	Low, High float64
@@ -47,7 +47,7 @@ func (c *Candidates) Add(candidate Candidate) {
 		c.prune()
 		if room := max(len(c.list), leastRoom); len(c.list)+room > cap(c.list) {
 			c.counter.Allocate(room * candidateBytes)
-			c.list = slices.Grow(c.list, room)
+			c.list = append(make([]Candidate, 0, len(c.list)+room), c.list...)
 		}
 	}
 	c.list = append(c.list, candidate)
