@@ -32,7 +32,8 @@ func TestRefusedSynonymsAreADifference(t *testing.T) {
 		t.Fatal(err)
 	}
 	d = d.WithSynonyms([]schema.Synonym{{Word: "a", Group: "g"}})
-	l, replies := &loader{}, []resp.Value{{Type: '+', Str: "OK"}, {Type: '-', Str: resp.ErrLevel}}
+	l := &loader{target: &target{}}
+	replies := []resp.Value{{Type: '+', Str: "OK"}, {Type: '-', Str: resp.ErrLevel}}
 	l.verifyIndex(d, []outline{outlineOf(d)}, createIndex(d), replies)
 	if got := fmt.Sprint(l.differences); !strings.Contains(got, "FT.SYNUPDATE: "+resp.ErrLevel) {
 		t.Errorf("the differences are %s", got)
