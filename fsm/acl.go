@@ -25,13 +25,10 @@ func newCatalog() *acl.Catalog {
 		isOpen := s.Flags&command.FlagNoAuth != 0
 		commands = append(commands, acl.Command{Name: s.Name, Categories: uint64(s.Categories), Open: isOpen})
 	})
-	for _, name := range unknownCommands {
-		if !known[name] {
+	for _, name := range slices.Concat(unknownCommands, newerCommands) {
+		if !known[name] { // a second entry would take the rules that name the command
 			commands = append(commands, acl.Command{Name: name})
 		}
-	}
-	for _, name := range newerCommands {
-		commands = append(commands, acl.Command{Name: name})
 	}
 	return acl.NewCatalog(registry.Commands.Categories(), commands)
 }

@@ -151,7 +151,9 @@ func (c *call) dumpItems(w *rdb.Writer, kind keyspace.Kind, items *keyspace.Item
 // dumpStream builds no lists, because a stream may have millions of groups, consumers or pending entries.
 func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 	from, to := s.span([]byte{tagGroup})
-	w.BeginStream(new(s.rdbHead()), c.entriesOf(s), to-from, s.hasActiveTimes)
+	head, producers := s.rdbHead(), c.idmpOf(s)
+	head.IDMP = producers.rdbHead()
+	w.BeginStream(&head, c.entriesOf(s), to-from, s.hasActiveTimes)
 	for i := from; i < to && w.Err() == nil; i++ {
 		g, _ := s.group(s.items.At(i).Key[1:])
 		w.BeginGroup(new(g.rdbHead()), s.countOf(g.pendingKey()))
@@ -159,16 +161,35 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 			w.Pending(c.rdbPending(p))
 			return w.Err() == nil
 		})
-		w.BeginConsumers(s.countOf(g.consumersKey()))
-		g.consumers(func(who consumer) {
-			first, end := s.span(g.ownedKey(who.name))
-			w.BeginConsumer(c.rdbConsumer(who), end-first)
-			s.items.Between(first, end, func(owned *keyspace.Record) bool {
-				w.Owned(rdb.StreamID(idOf(owned)))
-				return w.Err() == nil
-			})
+		c.dumpConsumers(w, g)
+	}
+	if w.NeedsIDMP() {
+		producers.dump(w)
+	}
+}
+
+// dumpConsumers gives the released entries to the consumer with an empty name, and makes one up if there is none.
+func (c *call) dumpConsumers(w *rdb.Writer, g *streamGroup) {
+	s, released := g.s, g.releasedCount()
+	write := func(who rdb.Consumer) {
+		first, end := s.span(g.ownedKey(who.Name))
+		if len(who.Name) == 0 && released > 0 {
+			w.BeginConsumer(who, end-first+released)
+			g.dumpReleased(w)
+		} else {
+			w.BeginConsumer(who, end-first)
+		}
+		s.items.Between(first, end, func(owned *keyspace.Record) bool {
+			w.Owned(rdb.StreamID(idOf(owned)))
+			return w.Err() == nil
 		})
 	}
+	needsHolder := released > 0 && !g.hasConsumer(nil)
+	w.BeginConsumers(s.countOf(g.consumersKey()) + countPresent(needsHolder))
+	if needsHolder {
+		write(rdb.Consumer{})
+	}
+	g.consumers(func(who consumer) { write(c.rdbConsumer(who)) })
 }
 
 func (s *stream) hasActiveTimes() (found bool) {
@@ -197,7 +218,11 @@ func (c *call) rdbConsumer(who consumer) rdb.Consumer {
 }
 
 func (c *call) rdbPending(p pendingEntry) rdb.Pending {
-	return rdb.Pending{ID: rdb.StreamID(p.id), DeliveredMs: c.store.dateOf(p.deliveredMs), Deliveries: p.deliveries}
+	dateMs := c.store.dateOf(p.deliveredMs)
+	if p.isReleased() {
+		dateMs = p.deliveredMs - firstReleasedMs
+	}
+	return rdb.Pending{ID: rdb.StreamID(p.id), DeliveredMs: dateMs, Deliveries: p.deliveries}
 }
 
 func (c *call) entriesOf(s *stream) iter.Seq2[rdb.StreamID, [][]byte] {
@@ -378,27 +403,40 @@ func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
 			in.Groups[i].Read = s.readUpTo(streamID(in.Groups[i].Last))
 		}
 		g, items := &in.Groups[i], s.items.Len()
-		c.restoreGroup(s, g)
-		hasRepeatedName := s.items.Len()-items < 1+len(g.Consumers)+2*len(g.Pending)
-		if hasRepeatedName {
+		written := c.restoreGroup(s, g)
+		if hasRepeatedName := s.items.Len()-items < written; hasRepeatedName {
 			return r, false
 		}
+	}
+	if in.IDMP != nil {
+		c.restoreIDMP(s, in.IDMP)
 	}
 	return r, true
 }
 
-func (c *call) restoreGroup(s *stream, in *rdb.Group) {
+// restoreGroup returns the number of records that it has written.
+func (c *call) restoreGroup(s *stream, in *rdb.Group) (written int) {
 	g := &streamGroup{s: s, name: c.copied(in.Name), last: streamID(in.Last), read: in.Read}
 	g.write()
-	for _, who := range in.Consumers {
+	holder := c.releasedHolder(in)
+	for i, who := range in.Consumers {
+		if i == holder {
+			continue
+		}
 		seenMs, activeMs := c.store.logTime(who.SeenMs), unlessNever(who.ActiveMs, c.store.logTime)
 		c.writeConsumer(g, consumer{c.copied(who.Name), seenMs, activeMs})
 	}
 	for _, p := range in.Pending {
-		consumer := in.Consumers[p.Consumer].Name
-		g.putPending(pendingEntry{streamID(p.ID), consumer, c.store.logTime(p.DeliveredMs), p.Deliveries})
+		deliveredMs := max(c.store.logTime(p.DeliveredMs), firstReleasedMs/2)
+		if p.Consumer == holder {
+			deliveredMs = firstReleasedMs + min(max(p.DeliveredMs, 0), longestMs/4)
+		}
+		g.putPending(pendingEntry{streamID(p.ID), in.Consumers[p.Consumer].Name, deliveredMs, p.Deliveries})
 	}
+	written = 1 + len(in.Consumers) - countPresent(holder >= 0) + len(in.Pending)
+	in.Pending = slices.DeleteFunc(in.Pending, func(p rdb.Pending) bool { return p.Consumer == holder })
 	restoreOwners(g, in)
+	return written + len(in.Pending)
 }
 
 // restoreOwners goes from consumer to consumer. In the order of the ids, each entry would write a cold page again.

@@ -181,6 +181,22 @@ var groupLines = []string{
 	"XRANGE KEY - +\nXPENDING KEY GROUPS - + 100",
 }
 
+var releaseLines = []string{
+	"XNACK KEY GROUPS (SILENT|FAIL|FATAL) IDS 2 ENTRY ENTRY (RETRYCOUNT 7||) (FORCE|)", "XNACK a g1 (SILENT|FAIL) (FORCE|) IDS 3 ENTRY ENTRY 9",
+	"XREADGROUP GROUP GROUPS c2 (COUNT 1|COUNT 2|) CLAIM 50000 STREAMS KEY >", "XREADGROUP GROUP g1 (c1|c2) STREAMS a 0",
+	"XCLAIM KEY GROUPS c2 50000 ENTRY ENTRY (JUSTID|)", "XAUTOCLAIM KEY GROUPS c1 50000 0 COUNT 2 (JUSTID|)",
+	"XPENDING a g1\nXPENDING a g1 IDLE 50000 - + 100\nXPENDING a g1 - + 100 (c1|\"\")\nXINFO GROUPS a", "XGROUP DELCONSUMER KEY g1 (c1|c2)",
+}
+
+// producerLines use the id *. It is the same on both servers, because the last id of the streams is in the future.
+var producerLines = []string{
+	"DEL a\nXADD a 4102444800000-1 f v", "COPY a b REPLACE", "XINFO STREAM KEY", "XINFO STREAM a FULL", "XDEL KEY 4102444800000-ENTRY",
+	"XADD KEY NOMKSTREAM IDMP (p|q|pp) ENTRY (||MAXLEN 2|MAXLEN 0|ACKED MAXLEN 1) * f VALUE", "XADD a NOMKSTREAM IDMP p ENTRY * f v",
+	"XADD KEY IDMPAUTO (p|q) NOMKSTREAM * (f v|f v g w|g w f v|fv \"\"|f v f v)",
+	"XADD KEY NOMKSTREAM (IDMP \"\" i|IDMP p \"\"|IDMPAUTO \"\"|IDMP p i IDMPAUTO p|IDMPAUTO p IDMP p i|IDMP p|IDMP p i) (*|5|5-*|x) f v",
+	"XCFGSET KEY (IDMP-MAXSIZE 2|IDMP-MAXSIZE 3|) (IDMP-DURATION 100|IDMP-DURATION 7000|)", "XIDMPRECORD KEY (p|q) ENTRY 4102444800000-ENTRY",
+}
+
 var newerFamilies = []newerFamily{
 	{"strings", redistest.Redis8, "set delex digest msetex get", []string{
 		"SET KEY VALUE", "SET KEY VALUE (EX 9000|)", "DEL KEY", "RPUSH KEY x", "APPEND KEY (|1)", "DIGEST KEY", "PEXPIRETIME KEY",
@@ -204,6 +220,14 @@ var newerFamilies = []newerFamily{
 		"XREADGROUP GROUP GROUPS (c1|c2) (COUNT 1|COUNT 2|) CLAIM (50000|400000) (NOACK|) STREAMS (a >|b >|a b > >|a b > 0)", // after an id, Redis 8.6 forgets CLAIM
 		"XDEL KEY ENTRY", "XREAD (COUNT 2|) STREAMS a b + (+|0)",
 	})},
+	{"increx", redistest.Redis88, "increx", []string{
+		"SET KEY (5|-7|1.5|x|inf|1e4932|-1e4932|NUMBER) (PXAT 4102444801000|)", "DEL KEY", "RPUSH KEY x", "PEXPIRETIME KEY", "GET KEY\nOBJECT ENCODING KEY",
+		"INCREX KEY (|BYINT 3|BYINT -4) (|LBOUND 0|LBOUND 6) (|UBOUND 8|UBOUND -2) (SATURATE|) (PXAT 4102444800000|EXAT 1000|PERSIST||) (ENX||)",
+		"INCREX KEY BYINT (NUMBER) LBOUND (NUMBER) UBOUND (NUMBER) (SATURATE|)", "INCREX KEY BYINT (NUMBER) (SATURATE|)",
+		"INCREX KEY BYFLOAT (0.1|-2.5|1e4932|-1e4932) (|LBOUND 0.25|LBOUND inf|LBOUND -inf) (|UBOUND 3.3|UBOUND inf|UBOUND -1e4932) (SATURATE|) (EX 9000||)",
+	}},
+	{"releases", redistest.Redis88, "xnack", slices.Concat(groupLines, releaseLines, releaseLines)},
+	{"producers", redistest.Redis8, "xcfgset xidmprecord", producerLines},
 	{"valkey", redistest.Valkey9, "delifeq", []string{"SET KEY VALUE", "RPUSH KEY x", "DEL KEY", "DELIFEQ KEY VALUE", "SET KEY VALUE IFEQ VALUE (GET|)"}},
 }
 
@@ -256,7 +280,12 @@ func TestCompatNewerRandom(t *testing.T) {
 func TestNewerChangesAreOldCommands(t *testing.T) {
 	slow.Test(t)
 	redis := startRedis(t)(2)
+	newest := startRedisVersion(t, redistest.Redis88)(2)
 	for _, f := range newerFamilies {
+		redis := redis
+		if f.name == "releases" || f.name == "producers" { // no old command has their effects
+			redis = newest
+		}
 		for seed := range uint64(*newerSeeds) {
 			compareChanges(t, redis, seed, f.pipelines(t, seed))
 		}
@@ -301,7 +330,7 @@ func isUnsentToNewer(args [][]byte) bool {
 
 // templateWords are the words of templates that stand for alternatives.
 var templateWords = strings.NewReplacer("KEY", "(a|b)", "VALUE", `(1|11|"")`, "HASH", "(65cd25028f98f158|2D06800538D394C2)",
-	"ENTRY", "(1|2|3|4|5)", "GROUPS", "(g1|g1|g2)", "REFS", "(|KEEPREF|DELREF|ACKED|ACKED)")
+	"NUMBER", "9223372036854775807|-9223372036854775808|-1|4", "ENTRY", "(1|2|3|4|5)", "GROUPS", "(g1|g1|g2)", "REFS", "(|KEEPREF|DELREF|ACKED|ACKED)")
 
 // fillTemplate replaces each "(a|b)" by one of its alternatives.
 func fillTemplate(rng *rand.Rand, template string) (line string) {
@@ -317,11 +346,13 @@ func fillTemplate(rng *rand.Rand, template string) (line string) {
 // TestCompatNewerTable is TestCompatTable for the newer commands.
 func TestCompatNewerTable(t *testing.T) {
 	redis, valkey := startRedisVersion(t, redistest.Redis8)(2), startRedisVersion(t, redistest.Valkey9)(2)
+	newest := startRedisVersion(t, redistest.Redis88)(2)
 	registry.Commands.Each(func(s *command.Spec) {
 		switch {
 		case s.Name == "delifeq":
 			compareRow(t, valkey, s)
-		case s.Name == "xadd": // Redis 8.6 also has IDMP
+		case s.Since == "8.8.0", strings.HasPrefix(s.Since, "8.6."), s.Name == "xadd":
+			compareRow(t, newest, s)
 		case newOptions[s.Name] != nil || slices.Contains(strings.Fields("digest delex msetex xdelex xackdel"), s.Name):
 			compareRow(t, redis, s)
 		}
@@ -358,7 +389,7 @@ var newOptions = map[string]func(args [][]byte) bool{
 	"xtrim":      anyWordFrom(2, referenceWords...),
 }
 
-// hasReferenceOption reports whether an XADD has one of referenceWords before its id.
+// hasReferenceOption reports whether an XADD has IDMP, IDMPAUTO or one of referenceWords before its id.
 func hasReferenceOption(args [][]byte) bool {
 	for rest := arguments(args[min(2, len(args)):]); len(rest) > 0; {
 		switch {
@@ -368,7 +399,7 @@ func hasReferenceOption(args [][]byte) bool {
 		case rest.option("LIMIT", 1):
 			rest.next()
 		case !rest.option("NOMKSTREAM", 0):
-			return wordAmong(rest[0], referenceWords) >= 0
+			return wordAmong(rest[0], append([]string{"IDMP", "IDMPAUTO"}, referenceWords...)) >= 0
 		}
 	}
 	return false

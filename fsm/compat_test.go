@@ -808,6 +808,9 @@ func within(tolerance int64) func(args [][]byte, redis, ours []byte) bool {
 // sameButTimes compares replies about streams, in which some numbers are times in milliseconds. All
 // other numbers must be equal. A pending entry has its time directly before its number of deliveries.
 func sameButTimes(_ [][]byte, redis, ours []byte) bool {
+	if !bytes.Contains(redis, []byte("idmp-duration")) {
+		ours = withoutIDMPInfo(ours)
+	}
 	r, o := bytes.Split(redis, []byte("\r\n")), bytes.Split(ours, []byte("\r\n"))
 	if len(r) != len(o) {
 		return false
@@ -823,6 +826,19 @@ func sameButTimes(_ [][]byte, redis, ours []byte) bool {
 		}
 	}
 	return true
+}
+
+// withoutIDMPInfo returns a reply to XINFO STREAM as Redis had it before 8.6.
+func withoutIDMPInfo(reply []byte) []byte {
+	const linesPerPair = 3
+	lines := bytes.Split(reply, []byte("\r\n"))
+	at := slices.IndexFunc(lines, func(line []byte) bool { return string(line) == "idmp-duration" })
+	if at < 0 {
+		return reply
+	}
+	n, _ := strconv.Atoi(string(lines[0][1:]))
+	lines[0] = fmt.Appendf(nil, "%c%d", reply[0], n-map[byte]int{'*': 2, '%': 1}[reply[0]]*idmpInfoPairs)
+	return bytes.Join(slices.Delete(lines, at-1, at-1+linesPerPair*idmpInfoPairs), []byte("\r\n"))
 }
 
 func sameSort(args [][]byte, redis, ours []byte) bool {

@@ -23,7 +23,7 @@ import (
 //	          its next time 8, next id 16 and last id 16
 //	consumer  key: group, name; value: time of its last command 8; time of its last new pending
 //	          entry 8 (or -1: never), which a record from before level 3 lacks
-//	pending   key: group, id 16; value: time of delivery 8, deliveries 8, consumer
+//	pending   key: group, id 16; value: time of delivery 8, deliveries 8, consumer; see also type_stream_release.go
 //	owned     key: group, consumer, id 16: the pending entries of a consumer
 //	delivery  key: group, time of delivery 8, id 16: the index by time
 //
@@ -36,7 +36,11 @@ const (
 	tagPending  = 4
 	tagOwned    = 5
 	tagDelivery = 6
+	tagIDMP     = 7 // see type_stream_idmp.go; the keyspace allows no higher one
 )
+
+// levelOfNewStreams is the command level from which streams have released entries, and the records for IDMP.
+const levelOfNewStreams = 7
 
 // streamID is the id of an entry.
 type streamID struct{ Ms, Seq uint64 }
@@ -436,12 +440,14 @@ type newID struct {
 func xadd(c *call) {
 	var t trimOptions
 	var id newID
+	var once idmpOption
 	args, onlyExisting := c.from(2), false
 	for len(args) > 0 {
 		if args.option("NOMKSTREAM", 0) {
 			onlyExisting = true
-		} else if !t.option(c, &args) {
+		} else if string(args[0]) == "*" || !t.option(c, &args) && !once.option(c, &args) {
 			id = c.parseNewID(args.next())
+			c.refuseIf(once.producer != nil && !id.auto, resp.ErrIDMPExplicitID)
 			break
 		}
 	}
@@ -454,12 +460,11 @@ func xadd(c *call) {
 		return
 	}
 	e, s := c.editStream(c.args[1])
-	c.refuseIf(s.last == maxStreamID, resp.ErrStreamExhausted)
-	given, ok := s.idFor(id, c.store.Date())
-	c.refuseIf(!ok, resp.ErrStreamSmallID)
-	c.allocate(bytesOf(c.args)) // add joins the fields before it stores them
-	s.add(given, fields)
-	e.servesAll = true
+	if once.producer != nil {
+		c.addOnce(&e, s, once, &t, fields)
+		return
+	}
+	given := c.addEntry(&e, s, id, fields)
 	trimmed, gap := c.trim(&e, s, &t)
 	s.writeHead()
 	if trimmed == 0 || gap != nil {
@@ -474,6 +479,17 @@ func xadd(c *call) {
 		e.emit("xtrim")
 	}
 	c.id(given)
+}
+
+// addEntry adds the entry of an XADD, and returns its id.
+func (c *call) addEntry(e *edit, s *stream, id newID, fields [][]byte) streamID {
+	c.refuseIf(s.last == maxStreamID, resp.ErrStreamExhausted)
+	given, ok := s.idFor(id, c.store.Date())
+	c.refuseIf(!ok, resp.ErrStreamSmallID)
+	c.allocate(bytesOf(c.args)) // add joins the fields before it stores them
+	s.add(given, fields)
+	e.servesAll = true
+	return given
 }
 
 // parseNewID reads *, ms-* or an id.

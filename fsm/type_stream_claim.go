@@ -64,7 +64,7 @@ func (c *call) claim(e *edit, g *streamGroup, id streamID, minIdleMs int64, o *x
 		return false
 	case !isPending && !o.force:
 		return false
-	case isPending && minIdleMs > 0 && c.now-p.deliveredMs < minIdleMs:
+	case isPending && !p.isIdleFor(minIdleMs, c.now):
 		return false
 	}
 	if !isPending {
@@ -76,7 +76,7 @@ func (c *call) claim(e *edit, g *streamGroup, id streamID, minIdleMs int64, o *x
 	case o.retryCount >= 0:
 		p.deliveries = uint64(o.retryCount)
 	case !o.justID:
-		p.deliveries++
+		p.countDelivery()
 	}
 	g.emitPending(e, p)
 	return true
@@ -150,7 +150,7 @@ func xautoclaim(c *call) {
 	attempts := count * attemptsPerCount
 	next := streamID{}
 	g.pendingFrom(low, nil, func(p pendingEntry) bool {
-		isOld := minIdleMs <= 0 || c.now-p.deliveredMs >= minIdleMs
+		isOld := p.isIdleFor(minIdleMs, c.now)
 		if attempts == 0 || count == 0 {
 			next = p.id
 			return false
@@ -258,6 +258,8 @@ func (g *streamGroup) findGap(outOfOrder func(delivery)) {
 	from, to := g.s.span(g.pendingKey())
 	g.s.items.Backwards(from, to, func(r *keyspace.Record) bool {
 		switch d := deliveryOf(r); {
+		case isReleasedAt(d.ms):
+			outOfOrder(d)
 		case g.gap == nil:
 			g.gap = &indexGap{d, d.id}
 		case d.ms <= g.gap.next.ms:
@@ -427,7 +429,8 @@ func (c *call) claimIdle(e *edit, g *streamGroup, id streamID, consumer []byte) 
 	p, _ := g.pending(id)
 	var r keyspace.Record
 	g.s.items.Get(entryKey(id), &r)
-	c.entryWith(&r, c.now-p.deliveredMs, int64(p.deliveries))
-	p.consumer, p.deliveredMs, p.deliveries = consumer, c.now, p.deliveries+1
+	c.entryWith(&r, c.store.Date()-c.deliveryDate(&p), int64(p.deliveries))
+	p.consumer, p.deliveredMs = consumer, c.now
+	p.countDelivery()
 	g.emitPending(e, p)
 }

@@ -154,7 +154,9 @@ func (g *streamGroup) pending(id streamID) (p pendingEntry, ok bool) {
 func (g *streamGroup) setPending(p pendingEntry) {
 	g.acknowledge(p.id)
 	g.putPending(p)
-	g.putOwned(p.consumer, p.id)
+	if !p.isReleased() {
+		g.putOwned(p.consumer, p.id)
+	}
 	if g.hasIndex {
 		g.s.put(g.deliveryKey(delivery{p.deliveredMs, p.id}), nil)
 	}
@@ -751,7 +753,8 @@ func (c *call) consumerHistory(e *edit, g *streamGroup, o *xreadOptions, from st
 			return
 		}
 		p, _ := g.pending(id)
-		p.deliveredMs, p.deliveries = c.now, p.deliveries+1
+		p.deliveredMs = c.now
+		p.countDelivery()
 		g.emitPending(e, p)
 	})
 }

@@ -32,7 +32,7 @@ func xpending(c *call) {
 		if high.less(p.id) || int64(len(found)) >= count {
 			return false
 		}
-		if minIdleMs <= 0 || c.now-p.deliveredMs >= minIdleMs {
+		if p.isIdleFor(minIdleMs, c.now) {
 			c.countMemory(p.bytes())
 			found = collect(c, found, p)
 		}
@@ -44,7 +44,11 @@ func xpending(c *call) {
 		c.array(4)
 		c.id(p.id)
 		c.bulk(p.consumer)
-		c.int(max(c.now-p.deliveredMs, 0))
+		if p.isReleased() {
+			c.int(-1)
+		} else {
+			c.int(max(c.now-p.deliveredMs, 0))
+		}
 		c.int(int64(p.deliveries))
 	}
 }
@@ -168,7 +172,7 @@ func xinfoStream(c *call) {
 	}
 	node := c.store.streamNode()
 	nodes := int64((s.entries + node - 1) / node)
-	c.mapHeader(9 + countPresent(!full))
+	c.mapHeader(9 + idmpInfoPairs + countPresent(!full))
 	c.named("length").int(int64(s.entries))
 	c.named("radix-tree-keys").int(nodes)
 	c.named("radix-tree-nodes").int(nodes + 1)
@@ -176,6 +180,7 @@ func xinfoStream(c *call) {
 	c.named("max-deleted-entry-id").id(s.deleted)
 	c.named("entries-added").int(int64(s.added))
 	c.named("recorded-first-entry-id").id(s.first())
+	c.idmpInfo(s)
 	if full {
 		c.named("entries").entriesBetween(s, 0, c.upTo(0, s.entries, count))
 		c.fullGroups(s, count)
@@ -238,7 +243,7 @@ func (c *call) firstPending(g *streamGroup, consumer []byte, count int64) {
 			c.array(3)
 			c.id(p.id)
 		}
-		c.int(c.store.dateOf(p.deliveredMs))
+		c.int(c.deliveryDate(&p))
 		c.int(int64(p.deliveries))
 	}
 }

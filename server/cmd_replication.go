@@ -188,9 +188,9 @@ func (c *conn) syncDialect() rdb.Dialect {
 	case c.replica.dialect != nil:
 		return *c.replica.dialect
 	case c.server.redisFiles != nil:
-		return c.server.redisFiles.Dialect().Plain()
+		return c.server.redisFiles.Dialect().Whole()
 	}
-	return rdb.Redis7
+	return rdb.Redis86
 }
 
 // fileSource calls send once, unless it returns an error, which is a resp.ErrorReply.

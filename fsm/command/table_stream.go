@@ -18,10 +18,19 @@ var streamCommands = []*Spec{
 	{
 		Name: "xadd", Arity: -5, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW update"), Trims: true,
 		Since: "5.0.0", Complexity: "O(log N), and O(M) for M entries that are trimmed" + ofTrimmingForRefs,
-		Syntax:      "key [NOMKSTREAM] " + referenceSyntax + " [" + trimWords + "] <* | id> <field value> ...",
-		Tips:        varyingOutput,
-		Summary:     "Adds an entry to a stream and returns its id.",
+		Syntax: "key [NOMKSTREAM] " + referenceSyntax + " [IDMPAUTO pid | IDMP <pid iid>] [" + trimWords +
+			"] <* | id> <field value> ...",
+		Tips: varyingOutput,
+		Summary: "Adds an entry to a stream and returns its id. " +
+			"With IDMP or IDMPAUTO, a repeated message gets the id of the first one.",
 		Differences: "* uses log time, not the clock of the node. For ACKED see XTRIM.",
+	},
+	{
+		Name: "xcfgset", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW update"),
+		Since: "8.6.0", Complexity: "O(M), M being the number of idempotent ids that are forgotten",
+		Syntax:      "key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]",
+		Summary:     "Sets for how many seconds a stream keeps idempotent ids, and how many of each producer.",
+		Differences: "A stream takes the defaults from the settings when it first uses IDMP, not when it is created.",
 	},
 	{
 		Name: "xdel", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW delete"),
@@ -36,6 +45,11 @@ var streamCommands = []*Spec{
 		Syntax: "key " + referenceSyntax + " " + idsSyntax,
 		Summary: "Removes entries from a stream. With DELREF they are also no longer pending. " +
 			"With ACKED an entry stays until all groups have read and acknowledged it.",
+	},
+	{
+		Name: "xidmprecord", Arity: 5, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW update"),
+		Since: "8.6.2", Complexity: "O(log N)", Syntax: "key pid iid stream-id",
+		Summary: "Gives an entry an idempotent id. Tools that copy streams need it.",
 	},
 	{
 		Name: "xlen", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: OneKey("RO"),
@@ -113,6 +127,15 @@ var streamCommands = []*Spec{
 	xgroupCommand,
 	xinfoCommand,
 	{
+		Name: "xnack", Arity: -7, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW update"),
+		Frees: Later,
+		Since: "8.8.0", Complexity: "O(log N) for each entry; " +
+			"the first one of a group O(P log N), P being the number of all pending entries",
+		Syntax:      "key group <SILENT | FAIL | FATAL> " + idsSyntax + " [RETRYCOUNT count:integer] [FORCE]",
+		Summary:     "Takes pending entries from their consumers, so that others can claim them at once.",
+		Differences: "DUMP and RDB files give such entries to a consumer with an empty name.",
+	},
+	{
 		Name: "xpending", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: OneKey("RO access"), NeedsClock: true,
 		Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries looked at",
 		Syntax: "key group [[IDLE min-idle-time:integer] start end count:integer [consumer]]", Tips: varyingOutput,
@@ -184,8 +207,9 @@ var xinfoCommand = container("xinfo", "5.0.0", "Contains the commands that descr
 	helpCommand("5.0.0"),
 	{
 		Name: "stream", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: xinfoKey,
-		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key [FULL [COUNT count:integer]]",
+		Since: "5.0.0", Complexity: "O(P log N), P being the number of producers that use IDMP",
+		Syntax:      "key [FULL [COUNT count:integer]]",
 		Summary:     "Describes a stream.",
-		Differences: "The numbers about Redis's radix tree are estimates.",
+		Differences: "The numbers about Redis's radix tree are estimates. It lacks nacked-count of Redis 8.8.",
 	},
 })

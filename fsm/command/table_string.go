@@ -178,6 +178,14 @@ var stringCommands = []*Spec{
 		Since: "2.6.0", Complexity: "O(1)", Syntax: "key increment:double",
 		Summary: "Adds to the floating-point number at a key; a missing key counts as 0.",
 	},
+	{
+		Name: "increx", Arity: -2, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW access update"),
+		Since: "8.8.0", Complexity: "O(1)",
+		Syntax: "key [BYFLOAT float:double | BYINT integer:integer] [SATURATE] [LBOUND lowerbound] " +
+			"[UBOUND upperbound] [" + expiryWords + " | PERSIST] [ENX]",
+		Summary: "Adds to the number at a key within bounds, and sets its expiration. " +
+			"Returns the number and what was added.",
+	},
 }
 
 // ConditionWords are the options of SET and DELEX that compare.

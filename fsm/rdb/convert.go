@@ -15,7 +15,7 @@ func Portable(payload []byte) []byte {
 		return payload
 	}
 	if n > 0 && isNewStream(payload[0]) {
-		return withOlderStream(payload, false, Limits{})
+		return withOlderStream(payload, idmpVersion, Limits{})
 	}
 	if shapes[payload[0]] == "" && n > 0 && payload[0] != formLibrary {
 		return payload
@@ -24,17 +24,25 @@ func Portable(payload []byte) []byte {
 	return w.Payload()
 }
 
-// ForRedis70 returns a payload as Redis 7.0 reads it. A stream loses Consumer.ActiveMs.
-func ForRedis70(payload []byte) []byte {
-	if len(payload) <= footBytes || payload[0] != formStream3 || !isIntact(payload) {
+// ForRedis72 returns a payload as Redis 7.2 to 8.4 read it. A stream loses Stream.IDMP.
+func ForRedis72(payload []byte) []byte {
+	if len(payload) <= footBytes || payload[0] != formStream4 || !isIntact(payload) {
 		return payload
 	}
-	return withOlderStream(payload, true, Limits{})
+	return withOlderStream(payload, activeTimeVersion, Limits{})
 }
 
-// withOlderStream writes an intact payload of a stream again, for Redis 7.2 or 7.0. It returns a
-// stream that cannot be read as it is.
-func withOlderStream(payload []byte, isFor70 bool, limits Limits) []byte {
+// ForRedis70 returns a payload as Redis 7.0 reads it. A stream also loses Consumer.ActiveMs.
+func ForRedis70(payload []byte) []byte {
+	if len(payload) <= footBytes || payload[0] != formStream3 && payload[0] != formStream4 || !isIntact(payload) {
+		return payload
+	}
+	return withOlderStream(payload, writtenVersion, Limits{})
+}
+
+// withOlderStream writes an intact payload of a stream again, in the oldest form that holds it. What needs more than
+// a version of the format is left out. It returns a stream that cannot be read as it is.
+func withOlderStream(payload []byte, version int, limits Limits) []byte {
 	read := func(visit func(StreamID, [][]byte)) (*Stream, error) {
 		v, _ := OpenAnyVersion(payload, math.MaxInt32)
 		v.in.limits = limits
@@ -45,7 +53,10 @@ func withOlderStream(payload []byte, isFor70 bool, limits Limits) []byte {
 	if err != nil {
 		return payload
 	}
-	w := Writer{dropsActive: isFor70}
+	w := Writer{dropsActive: version < activeTimeVersion}
+	if version < idmpVersion {
+		s.IDMP = nil
+	}
 	s.Entries = entries
 	w.Stream(s, func(yield func(StreamID, [][]byte) bool) { // a list of all entries would take much more memory
 		wantsMore := true

@@ -20,6 +20,7 @@ func TestStreamOfRedis88(t *testing.T) {
 		"Groups:[{Name:[103] Last:{Ms:1798227582314 Seq:0} Read:2 Consumers:[{Name:[99] SeenMs:1798227582343 ActiveMs:1798227582343} {Name:[] SeenMs:0 ActiveMs:0}] " +
 		"Pending:[{ID:{Ms:1 Seq:1} Consumer:1 DeliveredMs:0 Deliveries:1} " +
 		"{ID:{Ms:1798227582314 Seq:0} Consumer:0 DeliveredMs:1798227582343 Deliveries:1}]}] SaysRead:true}"
+	const idmp = " {100 100 [{[112 112] [{[105 105] {1798227582314 0}}]}] 1 0}"
 	body := payload[1 : len(payload)-footBytes]
 	f, err := OpenFile(bytes.NewReader([]byte("REDIS0014\x1b\x01k" + body + "\xff")))
 	if err != nil {
@@ -30,9 +31,12 @@ func TestStreamOfRedis88(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, got := range map[string]string{"value": showValue(e.Value), "payload": show(e.Payload), "portable": show(Portable([]byte(payload)))} {
-		if got != want {
+		if want := want + idmp; got != want {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, want)
 		}
+	}
+	if got := show(ForRedis72(e.Payload)); got != want {
+		t.Errorf("for Redis 7.2:\n got %s\nwant %s", got, want)
 	}
 	if v, _ := Open(seal(payload[:1]+body), 1000); v.Kind == e.Value.Kind {
 		t.Error("RESTORE would accept the new form")

@@ -16,8 +16,12 @@ const (
 	// Redis7 is for Redis 7.0 to 8.6, and for Valkey up to 9.0. Only Redis 7.4 and newer accept hashes whose fields
 	// expire.
 	Redis7 Dialect = ""
+	// Redis86 is Redis7 with Stream.IDMP. Only Redis 8.6 accepts a stream that has used it.
+	Redis86 Dialect = "redis-8.6"
 	// Redis88 is Redis7 with short backlens. It is for Redis since 8.8, and for Valkey since 9.1.
 	Redis88 Dialect = "redis-8.8"
+	// Redis88IDMP is Redis86 with short backlens.
+	Redis88IDMP Dialect = "redis-8.8-idmp"
 	// Valkey90 is for Valkey 9.0, which has its own form for hashes whose fields expire.
 	Valkey90 Dialect = "valkey-9.0"
 	// Valkey91 is Valkey90 with short backlens, for newer versions.
@@ -29,7 +33,7 @@ const dialectInfo = "redoubt-dialect"
 
 // IsKnown reports whether d is one of the constants.
 func (d Dialect) IsKnown() bool {
-	return slices.Contains([]Dialect{Redis6, Redis7, Redis88, Valkey90, Valkey91}, d)
+	return slices.Contains([]Dialect{Redis6, Redis7, Redis86, Redis88, Redis88IDMP, Valkey90, Valkey91}, d)
 }
 
 // IsValkey reports whether only Valkey can load the files.
@@ -37,14 +41,27 @@ func (d Dialect) IsValkey() bool { return d == Valkey90 || d == Valkey91 }
 
 // Backlen returns the form that the servers need.
 func (d Dialect) Backlen() Backlen {
-	if d == Redis88 || d == Valkey91 {
+	if d == Redis88 || d == Redis88IDMP || d == Valkey91 {
 		return ShortBacklen
 	}
 	return LongBacklen
 }
 
-// Plain returns the dialect with the same backlens that can hold any data.
+func (d Dialect) hasIDMP() bool { return d == Redis86 || d == Redis88IDMP }
+
+// Whole returns the dialect with the same backlens that leaves out nothing.
+func (d Dialect) Whole() Dialect {
+	if d.Backlen() == ShortBacklen {
+		return Redis88IDMP
+	}
+	return Redis86
+}
+
+// Plain returns the nearest dialect that can hold any key, library and index.
 func (d Dialect) Plain() Dialect {
+	if d.hasIDMP() {
+		return d
+	}
 	if d.Backlen() == ShortBacklen {
 		return Redis88
 	}
@@ -70,7 +87,9 @@ func DialectFor(server string) (Dialect, error) {
 	switch {
 	case err != nil:
 	case name == "redis" && isAtLeast(8, 8):
-		return Redis88, nil
+		return Redis88IDMP, nil
+	case name == "redis" && isAtLeast(8, 6):
+		return Redis86, nil
 	case name == "valkey" && isAtLeast(9, 1):
 		return Valkey91, nil
 	case name == "valkey" && isAtLeast(9, 0):
@@ -90,7 +109,9 @@ func DialectOfVersion(version int) Dialect {
 	case version <= redis6Version:
 		return Redis6
 	case version >= redis88Version:
-		return Redis88
+		return Redis88IDMP
+	case version >= idmpVersion:
+		return Redis86
 	}
 	return Redis7
 }

@@ -7,8 +7,8 @@ import (
 
 func TestDialectOfAServer(t *testing.T) {
 	for server, want := range map[string]Dialect{
-		"redis-5.0": Redis6, "redis-6.2.14": Redis6, "redis-7.0": Redis7, "Redis-8.6.2": Redis7,
-		"redis-8.8": Redis88, "redis-8.10": Redis88, "redis-9.0": Redis88,
+		"redis-5.0": Redis6, "redis-6.2.14": Redis6, "redis-7.0": Redis7, "redis-8.4": Redis7, "Redis-8.6.2": Redis86,
+		"redis-8.8": Redis88IDMP, "redis-8.10": Redis88IDMP, "redis-9.0": Redis88IDMP,
 		"valkey-7.2": Redis7, "valkey-8.1": Redis7, "valkey-9.0.3": Valkey90, "valkey-9.1": Valkey91, "valkey-10.0": Valkey91,
 	} {
 		if got, err := DialectFor(server); got != want || err != nil {
@@ -24,7 +24,7 @@ func TestDialectOfAServer(t *testing.T) {
 
 func TestDialectOfAFile(t *testing.T) {
 	for head, want := range map[string]Dialect{
-		"REDIS0009": Redis6, "REDIS0010": Redis7, "REDIS0013": Redis7, "REDIS0014": Redis88, "REDIS0015": Redis88,
+		"REDIS0009": Redis6, "REDIS0010": Redis7, "REDIS0012": Redis7, "REDIS0013": Redis86, "REDIS0014": Redis88IDMP, "REDIS0015": Redis88IDMP,
 		"REDIS0011\xfa\x0avalkey-ver\x058.1.0": Redis7,
 		"REDIS0011\xfa\x0avalkey-ver\x059.0.3": Redis7,
 		"REDIS0011\xfa\x0avalkey-ver\x059.1.0": Redis88,

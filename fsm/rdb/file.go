@@ -146,10 +146,6 @@ func (f *File) Next() (*Entry, error) {
 		f.in.skipShape(shapes[f.long.form])
 	}
 	f.long = nil
-	if f.in.hasRepetitions {
-		f.in.hasRepetitions = false
-		f.omit("the ids by which XADD IDMP finds repetitions", f.key, false)
-	}
 	e := &f.newest.Entry
 	*e = Entry{IdleSeconds: -1, Frequency: -1}
 	var metadata []keyMetadata
@@ -266,7 +262,7 @@ func (f *File) entry(form byte, e *Entry) {
 	f.newest.payload = e.Payload
 	f.newest.in = reader{b: e.Payload[1 : 1+len(body)], spare: maxTextBytes, limits: in.limits}
 	if isNewStream(form) {
-		e.Payload = withOlderStream(e.Payload, false, in.limits)
+		e.Payload = withOlderStream(e.Payload, idmpVersion, in.limits)
 	}
 }
 

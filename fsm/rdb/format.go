@@ -71,6 +71,8 @@ const (
 	activeTimeVersion = 11
 	// newestVersion is the version of Redis 7.4 and 8.0, in which hash fields can expire.
 	newestVersion = 12
+	// idmpVersion is the version of Redis 8.6, which has formStream4.
+	idmpVersion = 13
 	// redis88Version is the version of Redis 8.8, which has short backlens.
 	redis88Version = 14
 	// valkeyVersion is the version of Valkey 9.

@@ -59,7 +59,7 @@ func TestNothingIsSkippedInSilence(t *testing.T) {
 		{"module with a fraction", redis + module + "\x04........\x00", "data of ReJSON-RL"},
 		{"endless modules", redis + strings.Repeat(module+"\x02\x07\x00", maxKinds+1), "error: the file has data of more than 100 modules"},
 		{"stream without IDMP", redis + emptyStream + "\x05\x05\x00\x00\x00", ""},
-		{"stream with IDMP", redis + emptyStream + "\x05\x05\x01\x01p\x01\x01i\x01\x01\x01\x00" + a, `the ids by which XADD IDMP finds repetitions (1, the first in the key "s")`},
+		{"stream with IDMP", redis + emptyStream + "\x05\x05\x01\x01p\x01\x01i\x01\x01\x01\x00" + a, ""},
 		{"import of slots", "VALKEY080\xf3\x01j", "error: byte 9: slots that Valkey was still importing: let that end, and save the file again"},
 		{"a number of Redis in a file of Valkey", "VALKEY081\x18\x01h", "error: byte 9: unknown type 24. Is the file from a newer Redis?"},
 		{"array", "REDIS0014\x1c\x01a", "error: byte 9: an array of Redis 8.8, which redoubt does not have"},

@@ -25,8 +25,7 @@ type reader struct {
 	limits         Limits // a field of 0 is no limit
 	heldGroupBytes int64  // of the current stream
 
-	backlen        Backlen // of the current value so far
-	hasRepetitions bool    // the current stream has ids of XADD IDMP
+	backlen Backlen // of the current value so far
 }
 
 // Meter is called before a Value takes more memory than its payload has. It may panic.

@@ -9,7 +9,6 @@ import "strings"
 //	8      8 bytes
 //	s      a score as a decimal string
 //	m      the parts of a module's value
-//	i      no part: the reader notes that the stream has ids of XADD IDMP
 //	[...]  a number n, and then n times the parts in the brackets
 var shapes = [256]string{
 	formString: "t", formModule: "nm",
@@ -26,7 +25,7 @@ var shapes = [256]string{
 }
 
 // repetitionsShape is what a stream stores for XADD IDMP.
-const repetitionsShape = "nn[t[itnn]]nn"
+const repetitionsShape = "nn[t[tnn]]nn"
 
 // skipShape skips a value of the given shape.
 func (r *reader) skipShape(shape string) {
@@ -42,8 +41,6 @@ func (r *reader) skipShape(shape string) {
 			r.scoreText()
 		case 'm':
 			r.skipModule()
-		case 'i':
-			r.hasRepetitions = true
 		case '[':
 			inner := shape[i+1 : i+1+closing(shape[i+1:])]
 			for n := r.number(); n > 0 && r.canContinue(); n-- {

@@ -14,7 +14,8 @@ type Stream struct {
 	Last, Deleted StreamID // the highest ID ever used, and the highest deleted one
 	Added         uint64   // number of entries ever added
 	Groups        []Group
-	SaysRead      bool // false: Group.Read is unknown, because the payload is from Redis before 7.0
+	SaysRead      bool  // false: Group.Read is unknown, because the payload is from Redis before 7.0
+	IDMP          *IDMP // nil: the stream has not used it
 }
 
 // Group is a consumer group.
@@ -37,6 +38,10 @@ type Consumer struct {
 	// SeenMs if the payload is from Redis before 7.2.
 	ActiveMs int64
 }
+
+// HoldsReleased reports whether the consumer only stands for the entries that XNACK has taken from theirs. So all
+// forms of a stream can have these entries. Their Pending.DeliveredMs is small, and ascends in the order of release.
+func (c Consumer) HoldsReleased() bool { return len(c.Name) == 0 && c.SeenMs == 0 }
 
 // NeverActive is the value of Consumer.ActiveMs if the consumer has never got a pending entry.
 const NeverActive = -1
@@ -77,7 +82,7 @@ func (v *Value) Stream(visit func(id StreamID, fields [][]byte)) (*Stream, error
 		s.Groups = append(s.Groups, v.group())
 	}
 	if isNewStream(v.form) {
-		r.skipShape(repetitionsShape)
+		s.IDMP = r.idmp()
 	}
 	return s, v.end()
 }
@@ -229,14 +234,14 @@ func (v *Value) group() Group {
 			c.ActiveMs = int64(r.uint64())
 		}
 		g.Consumers = append(g.Consumers, c)
-		r.pendingOf(&g, len(g.Consumers)-1)
+		r.pendingOf(&g, len(g.Consumers)-1, false)
 	}
 	// Redis shows an entry without a consumer as one of the consumer "".
 	if v.form == formStream5 {
 		i := slices.IndexFunc(g.Consumers, func(c Consumer) bool { return len(c.Name) == 0 })
 		if i >= 0 {
-			r.pendingOf(&g, i)
-		} else if r.pendingOf(&g, len(g.Consumers)) {
+			r.pendingOf(&g, i, true)
+		} else if r.pendingOf(&g, len(g.Consumers), true) {
 			g.Consumers = append(g.Consumers, Consumer{})
 		}
 	}
@@ -247,8 +252,8 @@ func (v *Value) group() Group {
 }
 
 // pendingOf reads the IDs of the pending entries of a consumer, and reports whether there are any.
-func (r *reader) pendingOf(g *Group, consumer int) (hasAny bool) {
-	for n := r.number(); n > 0 && r.err == nil; n-- {
+func (r *reader) pendingOf(g *Group, consumer int, areReleased bool) (hasAny bool) {
+	for place, n := uint64(0), r.number(); place < n && r.err == nil; place++ {
 		i, found := slices.BinarySearchFunc(g.Pending, r.plainID(), func(p Pending, id StreamID) int {
 			return CompareIDs(p.ID, id)
 		})
@@ -257,6 +262,9 @@ func (r *reader) pendingOf(g *Group, consumer int) (hasAny bool) {
 			break
 		}
 		g.Pending[i].Consumer, hasAny = consumer, true
+		if areReleased {
+			g.Pending[i].DeliveredMs = int64(place)
+		}
 	}
 	return hasAny
 }

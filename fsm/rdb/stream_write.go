@@ -25,10 +25,14 @@ const shortBlockBytes = 256 << 10
 // alternate between names and values. Their bytes must not change before Stream returns.
 //
 // A payload has the form of Redis 7.2 if Consumer.ActiveMs needs that. A file loses these times.
+// Stream.IDMP needs the form of Redis 8.6. A file has it if its dialect allows that.
 func (w *Writer) Stream(s *Stream, entries iter.Seq2[StreamID, [][]byte]) {
 	w.beginStream(s, entries, len(s.Groups), s.hasActiveTimes, w.file != nil)
 	for i := range s.Groups {
 		w.group(&s.Groups[i])
+	}
+	if w.NeedsIDMP() {
+		w.idmp(s.IDMP)
 	}
 }
 
@@ -42,9 +46,12 @@ func (w *Writer) beginStream(
 	s *Stream, entries iter.Seq2[StreamID, [][]byte], groups int, hasActiveTimes func() bool, hasShortBlocks bool,
 ) {
 	w.streamForm = formStream2
-	if w.dialect == Redis6 {
+	switch {
+	case w.dialect == Redis6:
 		w.streamForm = formStream
-	} else if !w.dropsActive && hasActiveTimes() {
+	case s.IDMP != nil && (w.file == nil || w.dialect.hasIDMP()):
+		w.streamForm, w.version = formStream4, idmpVersion
+	case !w.dropsActive && hasActiveTimes():
 		w.streamForm, w.version = formStream3, activeTimeVersion
 	}
 	w.form(w.streamForm)
@@ -162,7 +169,7 @@ func (w *Writer) BeginConsumers(n int) { w.number(uint64(n)) }
 func (w *Writer) BeginConsumer(c Consumer, owned int) {
 	w.Text(c.Name)
 	w.uint64(uint64(c.SeenMs))
-	if w.streamForm == formStream3 {
+	if w.streamForm >= formStream3 {
 		w.uint64(uint64(c.ActiveMs))
 	}
 	w.number(uint64(owned))

@@ -24,6 +24,9 @@ func seal(body string) []byte { return (&Writer{b: []byte(body)}).Payload() }
 // show returns the content of a payload as text.
 func show(payload []byte) string {
 	v, ok := Open(payload, 1<<20)
+	if len(payload) > 0 && payload[0] == formStream4 {
+		v, ok = OpenAnyVersion(payload, 1<<20)
+	}
 	if !ok {
 		return "no payload"
 	}
@@ -43,7 +46,11 @@ func showValue(v *Value) string {
 		var s *Stream
 		s, err = v.Stream(func(id StreamID, fields [][]byte) { fmt.Fprintf(&b, " %d-%d%s", id.Ms, id.Seq, fields) })
 		if err == nil {
-			fmt.Fprintf(&b, " %+v", *s)
+			head, _, _ := strings.Cut(fmt.Sprintf(" %+v", *s), " IDMP:")
+			b.WriteString(head + "}")
+		}
+		if err == nil && s.IDMP != nil {
+			fmt.Fprint(&b, " ", *s.IDMP)
 		}
 	default:
 		err = v.Items(func(item Item) {

@@ -1,6 +1,7 @@
 package commandgen
 
 import (
+	"slices"
 	"strconv"
 
 	"redoubt/fsm/syntax"
@@ -53,6 +54,10 @@ var makers = map[string]maker{
 		return strconv.FormatInt(g.MomentMs()/10_000*10_000, 10) + "-" + pick(g.rng, "a", "b", "c", "d", "e", "f")
 	},
 	"group": oneOf("g1", "g2"), "consumer": oneOf("c1", "c2"), "lastid": oneOf("0", "1", "1-1", "2-0", "3-*", "5"),
+	"pid": oneOf("p1", "p2"), "iid": oneOf("i1", "i2", "i3"), "stream-id": oneOf("1", "1-1", "2-0", "5"),
+	"idmp-duration": either(oneOf("5000", "9000"), oddIntegers[:12]), "idmp-maxsize": either(between(1, 3), oddIntegers),
+	"lowerbound":    either(small, slices.Concat(oddIntegers, oddFloats)),
+	"upperbound":    either(small, slices.Concat(oddIntegers, oddFloats)),
 	"min-idle-time": oneOf("0", "1000000"), "BLOCK milliseconds": oneOf("1", "5"),
 
 	// Places that are not at the edge of the map, and areas that do not reach around it.
