@@ -40,7 +40,8 @@ func TestLimitsAreNoPartOfTheFormat(t *testing.T) {
 	hash := s.Hash()
 	for setting := range uint64(settingCount) {
 		isLimit := isMeasured(int(setting)) || setting == scriptMaxSteps || setting == scriptMaxMemory || setting == commandMaxSteps
-		isLimit = isLimit || settingRows[setting].name == "" // it was one
+		isLimit = isLimit || settingRows[setting].name == ""                   // it was one
+		isLimit = isLimit || setting == idmpDuration || setting == idmpMaxSize // a stream stores its own
 		s.settings[setting]++
 		if isHashed := s.Hash() != hash; isHashed == isLimit {
 			t.Errorf("%s is in the hash: %t", settingRows[setting].name, isHashed)

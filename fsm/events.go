@@ -444,7 +444,7 @@ const (
 
 // classOfEvent contains all events that Redis has, and those of registered types. There are more, but clients get no
 // notifications for them: flushdb, swapdb, function and index, and the events of pending entries xack,
-// xreadgroup, xclaim and xautoclaim.
+// xreadgroup, xclaim, xautoclaim and xnack, and xcfgset and xidmprecord.
 var classOfEvent = indexEvents([][2]string{
 	{"g", "del expire persist rename_from rename_to move_from move_to copy_to restore"},
 	{"$", "set setrange append incrby incrbyfloat setbit pfadd"},

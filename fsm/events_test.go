@@ -115,7 +115,7 @@ func TestAListenerHearsTheWritesAroundALongReadOnce(t *testing.T) {
 }
 
 // silentEvents are the events for which Redis sends no notifications.
-var silentEvents = []string{"flushdb", "swapdb", "function", "index", "xack", "xreadgroup", "xclaim", "xautoclaim"}
+var silentEvents = strings.Fields("flushdb swapdb function index xack xreadgroup xclaim xautoclaim xnack xcfgset xidmprecord")
 
 // TestChangesReproduceTheData: another server that executes the commands of all changes, at any
 // later time, gets the same data.
@@ -228,7 +228,7 @@ func contentOf(s *Store) (all []string) {
 
 func streamText(payload []byte) string {
 	var text strings.Builder
-	v, _ := rdb.Open(payload, DefaultMaxBulkBytes)
+	v, _ := rdb.OpenAnyVersion(payload, DefaultMaxBulkBytes)
 	stream, err := v.Stream(func(id rdb.StreamID, fields [][]byte) { fmt.Fprintf(&text, "%v %q ", id, fields) })
 	if err != nil {
 		return err.Error()
@@ -238,6 +238,10 @@ func streamText(payload []byte) string {
 			who := &stream.Groups[i].Consumers[j]
 			who.SeenMs, who.ActiveMs = 0, min(who.ActiveMs, 0) // no command can set them; rdb.NeverActive stays
 		}
+	}
+	if d := stream.IDMP; d != nil { // a duplicate is no change
+		fmt.Fprint(&text, d.DurationSeconds, d.MaxSize, d.Added, d.Producers)
+		stream.IDMP = nil
 	}
 	fmt.Fprintf(&text, "%+v", *stream)
 	return text.String()

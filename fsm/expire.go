@@ -167,6 +167,10 @@ func (s *state) isTooLongForEvent(key []byte, propagated [][]byte) bool {
 // expireFields removes the first field of a hash that expires before beforeMs, and more of them while goesOn agrees.
 // With the last field, it removes the key. After the call, the record is invalid.
 func (s *executor) expireFields(db int, place keyspace.Place, r *keyspace.Record, beforeMs int64, goesOn func() bool) {
+	if r.Kind == keyspace.Stream {
+		s.expireIIDs(db, place, r, beforeMs, goesOn)
+		return
+	}
 	items := s.space.EditItems(r, keyspace.Hash)
 	var names [][]byte
 	for leftBytes, hasMore := maxBatchBytes, true; hasMore; {

@@ -23,10 +23,10 @@ const PositionInfo = "redoubt-position"
 // only in this history.
 const HistoryInfo = "redoubt-history"
 
-// RDBOptions describe an RDB file. The zero value is a file with all data, which Redis 7.0 to 8.6 can load.
+// RDBOptions describe an RDB file. The zero value is a file with all keys, which Redis 7.0 to 8.6 can load.
 type RDBOptions struct {
 	OnlyFunctions bool
-	// Dialect counts only if its servers have what the state needs. No data are left out for it.
+	// Dialect counts only if its servers have what the state needs. Only rdb.IDMP is left out for it.
 	Dialect rdb.Dialect
 	// MakeRoom is called before the export copies a long entry or name of a stream. It may be nil. If it returns false,
 	// the export fails.

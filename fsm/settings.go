@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/rdb"
 	"redoubt/resp"
 )
 
@@ -47,10 +48,12 @@ const (
 	maxRewrite        = 23 // only in stored data; it has no name and no effect
 	fieldExpiryPaused = 24 // 1: fields neither expire nor are evicted, because the disks are short
 	maxOnDisk         = 25 // like maxRewrite
+	idmpDuration      = 30 // in seconds
+	idmpMaxSize       = 31
 )
 
 // settingCount is the number of settings. A new one comes last.
-const settingCount = 26
+const settingCount = 32
 
 // hashedSettings are those in Hash. The others are limits. A node keeps them for the time when it leads, and
 // skips one that it does not know.
@@ -108,6 +111,8 @@ var settingRows = [settingCount]struct {
 	maxRewrite:        {},
 	fieldExpiryPaused: {"field-expiry-paused", "", 0, number, 0, 1},
 	maxOnDisk:         {},
+	idmpDuration:      {"stream-idmp-duration", "", rdb.DefaultIDMPSeconds, number, 1, rdb.MaxIDMPSeconds},
+	idmpMaxSize:       {"stream-idmp-maxsize", "", rdb.DefaultIDMPSize, number, 1, rdb.MaxIDMPSize},
 }
 
 // automatic is the value auto of a memoryLimit. The limit then follows from other settings.

@@ -187,7 +187,7 @@ func hscan(c *call) {
 
 // hasExpiredFields is true only if more keys and fields have expired than one entry removes.
 func (c *call) hasExpiredFields(r *keyspace.Record) bool {
-	return r.Items != nil && r.Items.SoonestMs() < c.store.expiryCutoff()
+	return r.Items != nil && r.Items.SoonestMs() < c.store.expiryCutoff() && r.Kind == keyspace.Hash
 }
 
 func (c *call) hasLiveField(r *keyspace.Record) bool {

@@ -89,7 +89,7 @@ var libraryUsers = map[string][]string{
 	"github.com/redis/go-redis":              {"bench"},
 	"github.com/tidwall/redcon":              {"resp"},
 	"github.com/tidwall/wal":                 {"replica/changes"},
-	"github.com/zeebo/xxh3":                  {"fsm"},
+	"github.com/zeebo/xxh3":                  {"fsm", "fsm/rdb"},
 	"go.uber.org/goleak":                     {"lab/cluster/testprogram"},
 	"golang.org/x/crypto/cryptobyte":         {"internal/tlsconf"},
 	"golang.org/x/crypto/x509roots":          {},

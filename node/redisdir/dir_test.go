@@ -398,8 +398,8 @@ func TestDialectOfTheReplacedServer(t *testing.T) {
 		`{}`:                                    ofImage,
 		`{"Dialect":"redis-6"}`:                 rdb.Redis6,
 		`{"Version":11}`:                        rdb.Redis7,
-		`{"Version":14}`:                        rdb.Redis88,  // as release 0.3.0 has stored it
-		`{"Dialect":"valkey-9","Version":80}`:   rdb.Valkey91, // the same
+		`{"Version":14}`:                        rdb.Redis88IDMP, // as release 0.3.0 has stored it
+		`{"Dialect":"valkey-9","Version":80}`:   rdb.Valkey91,    // the same
 		`{"Dialect":"valkey-9.0","Version":80}`: rdb.Valkey90,
 	} {
 		var r *record

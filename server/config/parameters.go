@@ -360,8 +360,8 @@ func ofOtherVersions() []*Family {
 			cluster-slot-migration-handoff-max-lag-bytes=1048576 cluster-slot-migration-write-pause-timeout=10000
 			cluster-slot-stats-enabled=no hide-user-data-from-log=no key-memory-histograms=no lookahead=16
 			max-new-connections-per-cycle=10 max-new-tls-connections-per-cycle=1 replica-full-sync-buffer-limit=0
-			slowlog-entry-max-argc=32 slowlog-entry-max-string-len=128 stream-idmp-duration=100
-			repl-rdb-channel=yes aof-disable-auto-gc=no stream-idmp-maxsize=100 vset-force-single-threaded-execution=no
+			slowlog-entry-max-argc=32 slowlog-entry-max-string-len=128
+			repl-rdb-channel=yes aof-disable-auto-gc=no vset-force-single-threaded-execution=no
 			lazyexpire-nested-arbitrary-keys=yes key-load-delay=0 rdb-key-save-delay=0 cluster-ping-interval=0
 			loading-process-events-interval-bytes=2097152`),
 		unchecked("They belong to Valkey 9.", `
