@@ -59,7 +59,7 @@ func (r *aofReader) next(spareBytes int64) (commands []dbCommand, err error) {
 				return nil, r.damage("SELECT has no number")
 			}
 		default:
-			commands = append(commands, dbCommand{r.db, ofReplica(args)})
+			commands = appendOfReplica(commands, r.db, args)
 			spareBytes -= (spareBytes - r.spareBytes) / commandCopies // it waits without its copies
 		}
 		if !isInside {

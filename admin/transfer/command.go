@@ -61,9 +61,13 @@ func (c dbCommand) keys() (keys []key) {
 	return keys
 }
 
-// ofReplica converts a command that Redis has written for its replicas or its AOF, so that a client can send it.
-func ofReplica(args []string) []string {
-	return withPortablePayload(withoutLimit(withPublicName(args)))
+// appendOfReplica converts a command that Redis has written for its replicas or its AOF, so that a client can send it.
+// It appends the result to commands.
+func appendOfReplica(commands []dbCommand, db int, args []string) []dbCommand {
+	for _, args := range withoutIDMP(args) {
+		commands = append(commands, dbCommand{db, withPortablePayload(withoutLimit(withPublicName(args)))})
+	}
+	return commands
 }
 
 // withoutLimit removes LIMIT from XADD and XTRIM with an exact trim. A Redis sends it to its

@@ -212,6 +212,9 @@ func (b *builder) stream(v *rdb.Value, pending []rdb.StreamID) error {
 	}
 	addDeletedBefore(nil)
 	b.groups(s)
+	if s.IDMP != nil {
+		b.idmp(s.IDMP)
+	}
 	if first != nil { // unlike XDEL, this does not change the highest deleted ID
 		b.add("XTRIM", name, "MINID", streamID(*first))
 	}
@@ -232,11 +235,17 @@ func (b *builder) groups(s *rdb.Stream) {
 		}
 		b.add(create...)
 		for _, c := range g.Consumers {
-			b.add("XGROUP", "CREATECONSUMER", name, string(g.Name), string(c.Name))
+			if !c.HoldsReleased() {
+				b.add("XGROUP", "CREATECONSUMER", name, string(g.Name), string(c.Name))
+			}
 		}
 		for _, p := range g.Pending {
+			if g.Consumers[p.Consumer].HoldsReleased() {
+				continue
+			}
 			b.add("XCLAIM", name, string(g.Name), string(g.Consumers[p.Consumer].Name), "0", streamID(p.ID),
 				"TIME", decimal(p.DeliveredMs), "RETRYCOUNT", strconv.FormatUint(p.Deliveries, 10), "FORCE", "JUSTID")
 		}
+		b.released(&g)
 	}
 }

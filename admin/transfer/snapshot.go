@@ -38,7 +38,7 @@ const skipModulesHint = "redoubt import --skip-modules leaves such data out"
 // longValue is what must be known about a value before it is built in parts.
 type longValue struct {
 	content content
-	pending []rdb.StreamID // of all groups, in order
+	pending []rdb.StreamID // of all groups, and the entries that have an iid; in order
 }
 
 func (p *process) newSnapshot(file *io.SectionReader, isPreamble bool) *snapshot {
@@ -149,6 +149,13 @@ func (s *snapshot) describeLong(f *rdb.File) (longValue, error) {
 	for _, g := range stream.Groups {
 		for _, p := range g.Pending {
 			long.pending = append(long.pending, p.ID)
+		}
+	}
+	if stream.IDMP != nil {
+		for _, p := range stream.IDMP.Producers {
+			for _, m := range p.Messages {
+				long.pending = append(long.pending, m.ID)
+			}
 		}
 	}
 	slices.SortFunc(long.pending, rdb.CompareIDs)

@@ -329,7 +329,7 @@ func (s *redisSource) parse() (update, error) {
 		case "SELECT":
 			s.db = int(number(args[len(args)-1]))
 		default:
-			s.open = append(s.open, dbCommand{s.db, ofReplica(args)})
+			s.open = appendOfReplica(s.open, s.db, args)
 		}
 		if !s.inside {
 			u.commands, s.open = append(u.commands, s.open...), nil

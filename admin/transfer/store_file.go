@@ -6,13 +6,14 @@ import (
 	"iter"
 
 	"redoubt/fsm"
+	"redoubt/fsm/rdb"
 )
 
 // FileOf returns the data of a store as an RDB file. The store must not change before Close.
 func FileOf(store *fsm.Store) io.ReadCloser {
 	f := &storeFile{}
 	f.next, f.stop = iter.Pull(func(yield func([]byte) bool) {
-		f.err = store.WriteRDB(fsm.RDBOptions{}, func(piece []byte) error {
+		f.err = store.WriteRDB(fsm.RDBOptions{Dialect: rdb.Redis86}, func(piece []byte) error {
 			if !yield(piece) {
 				return io.ErrClosedPipe
 			}

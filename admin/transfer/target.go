@@ -230,7 +230,7 @@ func (t *target) adapt(c dbCommand) []string {
 		args = delayExpiry(args)
 	}
 	if !t.info.isRedoubt() {
-		args = withoutCondition(args)
+		args = t.info.withKnownStreams(withoutCondition(args))
 	}
 	if t.info.valkeyVersion() >= 9 && c.name() == "RESTORE" {
 		args = slices.Clone(args)
