@@ -156,7 +156,7 @@ func TestCommandsOfAnAOF(t *testing.T) {
 		{"a command that needs all rights", aof("SET a 1; RPUSH l x; SORT l BY nosort GET a STORE m; DEL l m"), "0/a=1"},
 		{"no change of data", aof("PING; PFCOUNT h; PFDEBUG TODENSE h; PUBLISH c m"), ""},
 
-		{"unknown command", setA + aof("XCFGSET s"), `error: appendonly.aof: byte 27: redoubt refuses ["XCFGSET" "s"] in database 0: ERR unknown command`},
+		{"unknown command", setA + aof("ARSET s"), `error: appendonly.aof: byte 27: redoubt refuses ["ARSET" "s"] in database 0: ERR unknown command`},
 		{"refused command", setA + aof("LPUSH a 1"), "error: WRONGTYPE"},
 		{"refused among others", setA + aof("LPUSH a 1; SET b 1"), `error: aof: byte 27: redoubt refuses ["LPUSH" "a"]`},
 		{"command of a module", aof("TS.ADD a 1 1"), `error: "TS.ADD" is a command of a module`},
