@@ -166,7 +166,7 @@ func (c *conn) dispatch(args [][]byte) {
 //  4. The command can be parsed and written to the log, and no cluster client is sent to another node.
 //  5. The node has loaded its data, and a subscriber may send the command.
 //  6. CLIENT PAUSE has ended, and the cluster has confirmed the user.
-//  7. There is memory for the command.
+//  7. All members know the command, and there is memory for it.
 func (c *conn) run(args [][]byte) {
 	spec, errText := registry.Commands.Resolve(args)
 	if spec == nil {
@@ -217,6 +217,8 @@ func (c *conn) run(args [][]byte) {
 		return
 	}
 	switch {
+	case spec.Level > 0 && c.lacksLevel(spec.Level):
+		c.reject(cmd, resp.ErrLevel)
 	case c.multi != nil && !cmd.immediate:
 		c.enqueue(cmd, args)
 	case c.oom && fsm.NeedsMemory(spec, args) && c.isMemoryFull():
@@ -240,6 +242,22 @@ func (c *conn) run(args [][]byte) {
 	default:
 		c.answer(cmd, args)
 	}
+}
+
+// lacksLevel is isBelowLevel for a connection, which may run in an event loop.
+func (c *conn) lacksLevel(level uint64) bool {
+	if c.server.node.Recent().Level >= level {
+		return false
+	}
+	c.socket.Detach()
+	defer c.readClock()
+	return c.server.isBelowLevel(level)
+}
+
+// isBelowLevel reports whether the cluster has a lower command level. It waits as a read does before it says so,
+// because this node may be behind.
+func (s *Server) isBelowLevel(level uint64) bool {
+	return s.node.Recent().Level < level && s.confirmsNow() && s.node.Status().Level < level
 }
 
 // runBlocking executes a command that may wait. It must be the last one of its batch.

@@ -109,7 +109,7 @@ func (s *Server) Execute(ctx context.Context, b *batch.Batch) error {
 		return ErrClosed
 	}
 	defer s.work.Done()
-	commands, flags := s.commandsOf(b)
+	commands, flags, level := s.commandsOf(b)
 	var writers int64
 	if flags&command.FlagWrite != 0 {
 		writers = 1
@@ -123,6 +123,8 @@ func (s *Server) Execute(ctx context.Context, b *batch.Batch) error {
 	switch {
 	case s.isStarting():
 		refused = resp.ErrLoading
+	case s.isBelowLevel(level):
+		refused = resp.ErrLevel
 	case flags&command.FlagDenyOOM != 0 && s.isSurelyFull():
 		refused = s.node.Fullness().Refusal()
 	}
@@ -148,24 +150,25 @@ func (s *Server) enter() bool {
 	return true
 }
 
-// commandsOf returns the commands of a batch and all their flags, also those in transactions.
-func (s *Server) commandsOf(b *batch.Batch) (rows []*servedCommand, flags command.Flags) {
+// commandsOf returns the commands of a batch, all their flags and their highest level, also of those in transactions.
+func (s *Server) commandsOf(b *batch.Batch) (rows []*servedCommand, flags command.Flags, level uint64) {
 	for i := range b.Commands {
 		c := &b.Commands[i]
 		if c.Exec == nil {
 			rows = append(rows, s.commands.of(c.Spec))
-			flags |= c.Spec.Flags
+			flags, level = flags|c.Spec.Flags, max(level, c.Spec.Level)
 			continue
 		}
 		rows = append(rows, s.commands.of(registry.Commands.Lookup([]byte("exec"))))
 		for _, q := range c.Exec.Commands {
+			level = max(level, q.Spec.Level)
 			if q.Spec.Name != "redoubt|once" || len(q.Args) > 3 {
 				// An id alone must not stop a DEL when the memory is full.
 				flags |= q.Spec.Flags
 			}
 		}
 	}
-	return rows, flags
+	return rows, flags, level
 }
 
 // waitForPause waits while CLIENT PAUSE stops a batch. writers is 1 for a batch with writes, and 0

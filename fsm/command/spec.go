@@ -104,6 +104,10 @@ type Spec struct {
 	Tips        []string // for clients and proxies
 	Subcommands []*Spec  // sorted by name
 
+	// Level is the command level from which all members know the command; 0: any. An older leader drops a whole entry
+	// with a command that it does not know, and other clients may share that entry. So the client's node refuses it.
+	Level uint64
+
 	// NeedsClock marks commands whose reply contains a time, such as TTL.
 	NeedsClock bool
 

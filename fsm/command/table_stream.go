@@ -27,7 +27,7 @@ var streamCommands = []*Spec{
 	},
 	{
 		Name: "xcfgset", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW update"),
-		Since: "8.6.0", Complexity: "O(M), M being the number of idempotent ids that are forgotten",
+		Since: "8.6.0", Level: 7, Complexity: "O(M), M being the number of idempotent ids that are forgotten",
 		Syntax:      "key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]",
 		Summary:     "Sets for how many seconds a stream keeps idempotent ids, and how many of each producer.",
 		Differences: "A stream takes the defaults from the settings when it first uses IDMP, not when it is created.",
@@ -48,7 +48,7 @@ var streamCommands = []*Spec{
 	},
 	{
 		Name: "xidmprecord", Arity: 5, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW update"),
-		Since: "8.6.2", Complexity: "O(log N)", Syntax: "key pid iid stream-id",
+		Since: "8.6.2", Level: 7, Complexity: "O(log N)", Syntax: "key pid iid stream-id",
 		Summary: "Gives an entry an idempotent id. Tools that copy streams need it.",
 	},
 	{
@@ -129,7 +129,7 @@ var streamCommands = []*Spec{
 	{
 		Name: "xnack", Arity: -7, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW update"),
 		Frees: Later,
-		Since: "8.8.0", Complexity: "O(log N) for each entry; " +
+		Since: "8.8.0", Level: 7, Complexity: "O(log N) for each entry; " +
 			"the first one of a group O(P log N), P being the number of all pending entries",
 		Syntax:      "key group <SILENT | FAIL | FATAL> " + idsSyntax + " [RETRYCOUNT count:integer] [FORCE]",
 		Summary:     "Takes pending entries from their consumers, so that others can claim them at once.",

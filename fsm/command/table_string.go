@@ -180,7 +180,7 @@ var stringCommands = []*Spec{
 	},
 	{
 		Name: "increx", Arity: -2, Class: Write, Flags: fastWrite, KeySpecs: OneKey("RW access update"),
-		Since: "8.8.0", Complexity: "O(1)",
+		Since: "8.8.0", Level: 7, Complexity: "O(1)",
 		Syntax: "key [BYFLOAT float:double | BYINT integer:integer] [SATURATE] [LBOUND lowerbound] " +
 			"[UBOUND upperbound] [" + expiryWords + " | PERSIST] [ENX]",
 		Summary: "Adds to the number at a key within bounds, and sets its expiration. " +
