@@ -92,7 +92,7 @@ func handlers() []row {
 	return slices.Concat(infoHandlers(), aclHandlers(), connectionHandlers(),
 		transactionHandlers(), clientHandlers(), pubsubHandlers(), adminHandlers(), saveHandlers(),
 		commandHandlers(), helpHandlers(), redoubtHandlers(), cursorHandlers(),
-		failoverHandlers(), syncHandlers(), sentinelHandlers(), clusterHandlers())
+		failoverHandlers(), syncHandlers(), sentinelHandlers(), clusterHandlers(), hotKeysHandlers())
 }
 
 func connectionHandlers() []row {

@@ -111,6 +111,7 @@ type Server struct {
 	buffers   clientMemory
 	cursors   cursors
 	slowlog   stats.Slowlog
+	hotKeys   hotKeys
 	users     atomic.Pointer[acl.Users]
 	starting  *acl.Users // used until the node knows the cluster's users
 	first     *acl.Users // those that the start names

@@ -8,6 +8,7 @@ import (
 	"redoubt/fsm/acl"
 	"redoubt/resp"
 	"redoubt/server/config"
+	"redoubt/server/stats"
 )
 
 // limits returns the limits for requests after authentication.
@@ -35,6 +36,8 @@ type Settings struct {
 type values struct {
 	config.Settings
 	requirePass *acl.RequirePass
+	// hotKeys is nil unless HOTKEYS counts. It is here because each batch reads the values anyway.
+	hotKeys *stats.HotKeys
 }
 
 // NewSettings returns Settings with the values v.
@@ -50,7 +53,10 @@ func (s *Settings) Current() config.Settings { return s.current.Load().Settings 
 func (s *Settings) load() *values { return s.current.Load() }
 
 func (s *Settings) store(v config.Settings) {
-	stored := &values{v, acl.NewRequirePass(v.RequirePass, v.RequirePassSecond)}
+	stored := &values{Settings: v, requirePass: acl.NewRequirePass(v.RequirePass, v.RequirePassSecond)}
+	if old := s.load(); old != nil {
+		stored.hotKeys = old.hotKeys
+	}
 	v.PublishLogLevel()
 	s.current.Store(stored)
 }
@@ -61,5 +67,15 @@ func (s *Settings) update(change func(v *config.Settings) bool) {
 	defer s.mu.Unlock()
 	if v := s.Current(); change(&v) {
 		s.store(v)
+	}
+}
+
+// swapHotKeys sets values.hotKeys if it is still old.
+func (s *Settings) swapHotKeys(old, next *stats.HotKeys) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if v := *s.load(); v.hotKeys == old {
+		v.hotKeys = next
+		s.current.Store(&v)
 	}
 }

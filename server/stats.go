@@ -133,7 +133,11 @@ type tally struct {
 
 // timed returns a stopwatch for the current batch, or nil if nobody needs the times.
 func (c *conn) timed() *fsm.Stopwatch {
-	least, monitored := c.server.settings.load().slowFrom(), c.server.isMonitored()
+	v := c.server.settings.load()
+	least, monitored := v.slowFrom(), c.server.isMonitored()
+	if v.hotKeys != nil {
+		least = 0
+	}
 	if least < 0 {
 		if !monitored {
 			return nil
@@ -164,6 +168,9 @@ func (c *conn) noteSlow() {
 	b := c.batch
 	if b.Stopwatch == nil {
 		return
+	}
+	if b.Stopwatch.LeastNs == 0 {
+		c.noteHotKeys()
 	}
 	b.Stopwatch.Take(b.Commands, func(f *fsm.Command, tookNs int64) {
 		if b.Wait == nil || f != &b.Commands[len(b.Commands)-1] {

@@ -18,6 +18,20 @@ import (
 
 // listKeys is --scan.
 func (s *session) listKeys() error {
+	return s.scanKeys(func(keys []resp.Value) error {
+		var lines strings.Builder
+		for _, key := range keys {
+			if s.format == formatTerminal {
+				key.Str = quote(key.Str)
+			}
+			lines.WriteString(key.Str + "\n")
+		}
+		return s.print(lines.String())
+	})
+}
+
+// scanKeys calls visit with the keys of each SCAN.
+func (s *session) scanKeys(visit func(keys []resp.Value) error) error {
 	for cursor := "0"; ; time.Sleep(s.interval) {
 		reply, err := s.call("SCAN", cursor, "MATCH", s.pattern, "COUNT", strconv.Itoa(s.count))
 		if isReply(err) {
@@ -29,15 +43,8 @@ func (s *session) listKeys() error {
 		if len(reply.Array) != 2 {
 			return errors.New("SCAN error: the reply is not a cursor and keys")
 		}
-		var lines strings.Builder
-		for _, key := range reply.Array[1].Array {
-			if s.format == formatTerminal {
-				key.Str = quote(key.Str)
-			}
-			lines.WriteString(key.Str + "\n")
-		}
 		cursor = reply.Array[0].Str
-		if err := s.print(lines.String()); err != nil || cursor == "0" {
+		if err := visit(reply.Array[1].Array); err != nil || cursor == "0" {
 			return err
 		}
 	}

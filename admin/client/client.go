@@ -124,6 +124,10 @@ func (s *session) run() error {
 		return s.afterLogin(s.sendPipeline)
 	case s.scan:
 		return s.afterLogin(s.listKeys)
+	case s.bigKeys, s.memKeys:
+		return s.afterLogin(s.findBigKeys)
+	case s.hotKeys:
+		return s.afterLogin(s.findHotKeys)
 	case len(s.command) == 0 && s.scriptFile == "":
 		return s.runLines()
 	case s.scriptFile != "":

@@ -10,6 +10,8 @@
 //	lines.go       commands from standard input or from the prompt
 //	prompt.go      line editing, completion and history
 //	bulk.go        --scan, --pipe and --rdb
+//	bigkeys.go     --bigkeys and --memkeys
+//	hotkeys.go     --hotkeys, which has its own output, because it needs no LFU policy
 //	format.go      replies as text
 //
 // # Broken connections

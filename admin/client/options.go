@@ -55,6 +55,9 @@ type Options struct {
 	count       int
 	pipeTimeout time.Duration // 0: none
 	rdbFile     string
+
+	bigKeys, memKeys, hotKeys bool
+	hotSeconds                int
 }
 
 // option describes one option. Package cli cannot read them: most have one dash, and the command ends them.
@@ -103,12 +106,16 @@ func (o *Options) commandOptions() []option {
 		{"-x", "", "Standard input is the last argument of the command.", constant(&o.lastArgStdin, true)},
 		{"-X", "WORD", "Standard input replaces this argument.", text(&o.stdinTag)},
 		{"-r", "NUMBER", "Send the command so many times; -1 is forever.", integer(&o.repeat, -1, math.MaxInt)},
-		{"-i", "SECONDS", "Pause between the commands of -r and of --scan.", seconds(&o.interval)},
+		{"-i", "SECONDS", "Pause between the commands of -r, and between the steps of a scan.", seconds(&o.interval)},
 		{"--eval", "FILE", "Run this Lua script. Its keys follow, then a comma, then its arguments.",
 			text(&o.scriptFile)},
 		{"--scan", "", "List all keys.", constant(&o.scan, true)},
 		{"--pattern", "PATTERN", "List only these keys.", text(&o.pattern)},
 		{"--count", "NUMBER", "Keys that each SCAN examines. [10]", integer(&o.count, 1, math.MaxInt)},
+		{"--bigkeys", "", "Find the longest key of each type. Each node has all keys.", constant(&o.bigKeys, true)},
+		{"--memkeys", "", "The same by memory.", constant(&o.memKeys, true)},
+		{"--hotkeys", "", "Find the busiest keys of the clients of all nodes.", constant(&o.hotKeys, true)},
+		{"--hotkeys-time", "SECONDS", "How long it counts. [5]", integer(&o.hotSeconds, 1, 1_000_000)},
 		{"--pipe", "", "Send standard input as one pipeline, and count the replies.", constant(&o.pipe, true)},
 		{"--pipe-timeout", "SECONDS", "Maximum time between its last replies. [30]", seconds(&o.pipeTimeout)},
 		{"--rdb", "FILE", `Save all data as an RDB file; "-" is standard output.`, text(&o.rdbFile)},
@@ -157,7 +164,7 @@ func Flags() (flags []*cli.Flag) {
 func Parse(args []string) (Options, error) {
 	o := Options{
 		host: "127.0.0.1", port: 6379, repeat: 1, elementDelimiter: "\n", replyDelimiter: "\n",
-		pattern: "*", count: 10, pipeTimeout: 30 * time.Second,
+		pattern: "*", count: 10, pipeTimeout: 30 * time.Second, hotSeconds: 5,
 	}
 	table := o.table()
 	for len(args) > 0 && strings.HasPrefix(args[0], "-") {

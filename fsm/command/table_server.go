@@ -76,6 +76,7 @@ var introspectionCommands = []*Spec{
 	memoryCommand,
 	redoubtCommand,
 	slowlogCommand,
+	hotkeysCommand,
 	{
 		Name: "info", Arity: -1, Flags: FlagLoading | FlagStale, Categories: CategoryDangerous,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "[section ...]",
@@ -253,6 +254,36 @@ var memoryCommand = container("memory", "4.0.0", "Contains the commands on memor
 			"`lua.caches` includes functions. There are no fields for each database.",
 	},
 	helpCommand("4.0.0"),
+})
+
+const hotkeysFlags = FlagAdmin | FlagNoScript
+
+var hotkeysTips = []string{"request_policy:special"}
+
+var hotkeysCommand = container("hotkeys", "8.6.0", "Contains the commands that find the busiest keys.", []*Spec{
+	{
+		Name: "get", Arity: 2, Flags: hotkeysFlags, OnlyReports: true,
+		Since: "8.6.0", Complexity: "O(1)",
+		Tips:        []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
+		Summary:     "Returns the keys that have taken the most time or bytes.",
+		Differences: "Of a long name it shows 512 bytes.",
+	},
+	helpCommand("8.6.1"),
+	{
+		Name: "reset", Arity: 2, Flags: hotkeysFlags, Since: "8.6.0", Complexity: "O(1)", Tips: hotkeysTips,
+		Summary: "Deletes the results.",
+	},
+	{
+		Name: "start", Arity: -2, Flags: hotkeysFlags, Since: "8.6.0", Complexity: "O(1)", Tips: hotkeysTips,
+		Syntax: "METRICS <count:integer [CPU] [NET]> [COUNT k:integer] [DURATION seconds:integer] " +
+			"[SAMPLE ratio:integer] [SLOTS <count:integer slot:integer ...>]",
+		Summary:     "Begins to count the time and the bytes of commands by their keys.",
+		Differences: "Each node counts the commands of its own clients. SLOTS is refused.",
+	},
+	{
+		Name: "stop", Arity: 2, Flags: hotkeysFlags, Since: "8.6.0", Complexity: "O(1)", Tips: hotkeysTips,
+		Summary: "Ends the counting, and keeps the results.",
+	},
 })
 
 const slowlogFlags = FlagAdmin | FlagLoading | FlagStale

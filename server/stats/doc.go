@@ -2,7 +2,7 @@
 // The handlers in package server only parse the arguments and call it.
 //
 //   - [Counters] count connections, bytes, commands and errors. [Slowlog] and [LatencyMonitor] keep
-//     what took long.
+//     what took long, and [HotKeys] the busiest keys.
 //   - [Figures] describe the node at one moment. INFO, ROLE, MEMORY and the series of a scrape are
 //     rendered from them.
 //   - [Client] describes a connection, for CLIENT LIST and CLIENT KILL.
