@@ -19,7 +19,7 @@ const newerMissing = `
 Of later releases, redoubt has only the commands that are listed above. It does not have:
 
 - Time series, vector sets, and [some parts of search](SEARCH.md#what-is-left-out).
-- What Redis 8.6 and later have added, such as HOTKEYS, XCFGSET and XADD with IDMP.
+- The arrays of Redis 8.8.
 - The statistics and the migration of slots: CLUSTER SLOT-STATS and CLUSTER MIGRATION.
 `
 
