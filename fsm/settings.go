@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/rdb"
 	"redoubt/fsm/search"
 	"redoubt/resp"
 )
@@ -52,10 +53,12 @@ const (
 	searchScorer      = 27
 	searchTimeout     = 28 // in ms
 	searchTanhFactor  = 29
+	idmpDuration      = 30 // in seconds
+	idmpMaxSize       = 31
 )
 
 // settingCount is the number of settings. A new one comes last.
-const settingCount = 30
+const settingCount = 32
 
 // hashedSettings are those in Hash. The others are limits. A node keeps them for the time when it leads, and
 // skips one that it does not know.
@@ -124,6 +127,8 @@ var settingRows = [settingCount]struct {
 	searchScorer:      {"search-default-scorer", "", 0, scorerName, 0, math.MaxInt64},
 	searchTimeout:     {"search-timeout", "", 0, number, 0, math.MaxInt64},
 	searchTanhFactor:  {"search-bm25std-tanh-factor", "", 4, number, 1, 10_000},
+	idmpDuration:      {"stream-idmp-duration", "", rdb.DefaultIDMPSeconds, number, 1, rdb.MaxIDMPSeconds},
+	idmpMaxSize:       {"stream-idmp-maxsize", "", rdb.DefaultIDMPSize, number, 1, rdb.MaxIDMPSize},
 }
 
 // automatic is the value auto of a memoryLimit. The limit then follows from other settings.
