@@ -217,6 +217,6 @@ func (s *Store) eachKeyOf(reads []Command, visit func(db int, key []byte)) bool 
 
 // readsOnlyItsKeys is false for a command that shows the time, and for one that finds keys by itself.
 func readsOnlyItsKeys(s *command.Spec) bool {
-	findsKeys := s.Group == "scripting" || s.Group == search.Group || s.Name == "sort_ro"
+	findsKeys := s.Group == "scripting" || s.Group == search.Group || s.Group == "timeseries" || s.Name == "sort_ro"
 	return len(s.KeySpecs) > 0 && !s.NeedsClock && !findsKeys
 }

@@ -67,6 +67,7 @@ func (c *call) rename(replace bool) bool {
 		return false
 	}
 	from.moveTo(to, "rename_from", "rename_to")
+	c.renamedRegistered(from.Kind, from.Key, to.Key)
 	return true
 }
 

@@ -174,7 +174,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	}
 	if err != nil && !reads {
 		// Until the undo, no index may follow the half-done work, and no verdict may replace the error.
-		s.undoneScript, s.changedKeys, s.guard.mayRefuse = errText, nil, false
+		s.undoneScript, s.changedKeys, s.relabeled, s.guard.mayRefuse = errText, nil, nil, false
 	}
 	s.meter.reply(len(c.out) - start)
 }

@@ -99,6 +99,7 @@ func (e *edit) setRecord(r *keyspace.Record) {
 	key := e.Key
 	e.Record = *r
 	e.Key, e.servesAll = key, true
+	e.call.store.noteLabels(e.db, key, r.Kind) // it may replace a value of the same kind
 }
 
 // moveTo removes the key and stores its value under the key of another edit. It emits both events after the change.

@@ -473,6 +473,9 @@ func indexEvents(rows [][2]string) map[string]eventClasses {
 		for _, c := range t.Commands {
 			classes[c.Name] = ofModules
 		}
+		for _, event := range t.Events {
+			classes[event] = ofModules
+		}
 	}
 	return classes
 }

@@ -36,6 +36,7 @@ type executor struct {
 	stringCall  stringCall
 	indexEngine indexEngine
 	changedKeys [][]byte // that the indexes have not followed yet
+	relabeled   []relabeledKey
 	host        scriptHost
 	// scriptSteps were taken by all scripts of the command or transaction. Together they get as many as a single one.
 	scriptSteps  int64
@@ -566,7 +567,7 @@ func (r *recentPlaces) take() []keyspace.Place {
 func (s *executor) rollBack(p *savepoint) {
 	s.guard.mayRefuse = false
 	s.endSavepoints(p, (*keyspace.Space).RollBack)
-	s.state, s.changedKeys = p.state, nil
+	s.state, s.changedKeys, s.relabeled = p.state, nil, nil
 	for _, place := range s.edited.take() {
 		s.space.Recount(place)
 	}

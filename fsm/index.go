@@ -102,12 +102,18 @@ func (c *call) updateIndexes() {
 	if len(c.store.changedKeys) > 0 {
 		c.store.followChanges(c.spec.Frees >= command.Later)
 	}
+	if len(c.store.relabeled) > 0 {
+		c.store.followLabels()
+	}
 }
 
 // unindexRemoved follows the keys that expiry or eviction have changed.
 func (s *executor) unindexRemoved() {
 	if len(s.changedKeys) > 0 {
 		s.followChanges(true)
+	}
+	if len(s.relabeled) > 0 {
+		s.followLabels()
 	}
 }
 
@@ -152,7 +158,13 @@ func (s *executor) updateIndex(d *schema.Definition, key []byte, allowance *inde
 
 // dropIndexes is for a flush of the documents. As in Redis, the indexes and the dictionaries go with them.
 func (s *executor) dropIndexes() {
-	s.openIndexes().DropAll()
+	if keys := s.hiddenKeysOfSearch(); len(keys) == s.space.Len(s.indexDB()) {
+		s.openIndexes().DropAll()
+	} else { // the labels of other databases stay
+		for _, key := range keys {
+			s.removeHidden(key)
+		}
+	}
 	s.indexes = nil
 }
 

@@ -172,8 +172,8 @@ func (s *Space) search(db int, place Place, key []byte) (to route, l *leaf, foun
 
 // Put adds a record or replaces the one with the same key. It copies Key and Short, which may
 // point into the replaced record. It takes ownership of Long and Items. These must be new, from Copy or
-// DeepCopy, or from this key. For those of another key, see NoteMove.
-func (s *Space) Put(db int, place Place, r *Record) {
+// DeepCopy, or from this key. For those of another key, see NoteMove. It returns the kind of the replaced record.
+func (s *Space) Put(db int, place Place, r *Record) (replaced Kind) {
 	if !r.HasBytes() && r.Items == nil && len(r.Key) > maxInline { // it was packed under a short key
 		r = r.with(r.Short, nil)
 		s.EditItems(r, r.Kind)
@@ -194,6 +194,7 @@ func (s *Space) Put(db int, place Place, r *Record) {
 	var old []byte
 	if found {
 		old = l.page.record(to.record)
+		replaced = kindOf(old)
 	}
 	s.saveKey(db, place, r.Key, l, old, r)
 	before, stored := s.databases[db].totals.digest, r
@@ -206,6 +207,23 @@ func (s *Space) Put(db int, place Place, r *Record) {
 	stored.markStored()
 	s.write(db, to, found, place, stored)
 	s.wrote(db, place, before)
+	return replaced
+}
+
+// KindAt returns the kind of a key. The change that follows needs no second search.
+func (s *Space) KindAt(db int, place Place, key []byte) Kind {
+	if to, l, found := s.search(db, place, key); found {
+		return kindOf(l.page.record(to.record))
+	}
+	return Missing
+}
+
+// kindOf takes an encoded record.
+func kindOf(b []byte) Kind {
+	if kind := Kind(b[0] & headKind); kind != 0 {
+		return kind
+	}
+	return Kind(b[layoutOf(b).fixed-1])
 }
 
 // shrunk returns a collection without what only a larger one has: an index, cold parts and a large page.

@@ -61,6 +61,14 @@ func (w *Writer) moduleData(id, when uint64, write func(*ModuleWriter)) {
 	w.number(partEnd)
 }
 
+// Key returns the name of the key in a file. It is empty in a payload, which can be restored under any name.
+func (w *ModuleWriter) Key() []byte {
+	if w.out == nil {
+		return nil
+	}
+	return w.out.key
+}
+
 // Unsigned writes an integer. For a signed one, pass its two's complement.
 func (w *ModuleWriter) Unsigned(n uint64) {
 	if w.begin(partUnsigned, 0) {
