@@ -118,6 +118,12 @@ func (c *registeredCall) Edit(key []byte) datatype.Edit {
 	return c.beginEdit(c.edit(key))
 }
 
+func (c *registeredCall) TryEdit(key []byte) (_ datatype.Edit, ok bool) {
+	c.edited.finish()
+	c.edited.open(c.edit(key), c.dataType)
+	return &c.edited, !c.edited.Exists() || c.edited.Kind == c.dataType.Kind
+}
+
 func (c *registeredCall) Replace(key []byte) datatype.Edit {
 	c.edited.finish()
 	return c.beginEdit(c.editKey(key))
@@ -130,6 +136,18 @@ func (c *registeredCall) beginEdit(e edit) datatype.Edit {
 }
 
 func (c *registeredCall) Propagate(args [][]byte) { c.propagate(c.spec.Name, args) }
+func (c *registeredCall) DateMs() int64           { return c.store.Date() }
+func (c *registeredCall) Set(length int)          { c.setHeader(length) }
+
+// renamedRegistered is called after a key has got a new name.
+func (c *call) renamedRegistered(kind keyspace.Kind, from, to []byte) {
+	if !kind.IsRegistered() {
+		return
+	}
+	if t := registry.OfKind(kind); t.Renamed != nil {
+		registeredHandler(t, func(r datatype.Call) { t.Renamed(r, from, to) })(c)
+	}
+}
 
 // registeredValue implements datatype.Edit. For a read, only Record and call of the edit are set.
 type registeredValue struct {
@@ -167,6 +185,7 @@ func (v *registeredValue) Clear() {
 
 func (v *registeredValue) RemoveExpiry()        { v.ExpireAt = 0 }
 func (v *registeredValue) SetEvent(name string) { v.event = name }
+func (v *registeredValue) MemoryBytes() int64   { return v.ValueBytes() }
 func (v *registeredValue) Count(steps int)      { v.call.count(steps) }
 func (v *registeredValue) Allocate(bytes int)   { v.call.countMemory(bytes) }
 
@@ -345,6 +364,13 @@ func (v *registeredValue) Items(from, to int) iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
 		items := v.items()
 		items.Between(from, to, func(item *keyspace.Record) bool { return yield(item.Key[1:], v.call.bytes(item)) })
+	}
+}
+
+func (v *registeredValue) Backwards(from, to int) iter.Seq2[[]byte, []byte] {
+	return func(yield func(name, value []byte) bool) {
+		items := v.items()
+		items.Backwards(from, to, func(item *keyspace.Record) bool { return yield(item.Key[1:], v.call.bytes(item)) })
 	}
 }
 

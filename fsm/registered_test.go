@@ -475,6 +475,9 @@ func (t *typeTest) rights() {
 	}
 	for _, form := range t.forms {
 		c := t.generator([]syntax.Form{form}, 0, "k")()
+		if t.dataType.Labels != nil && !c.Spec.HasKeys() { // see TestLabelsShowOnlyKeysThatTheUserMayRead
+			continue
+		}
 		for len(c.Spec.AccessedKeys(c.Args)) == 0 { // such as JSON.DEBUG HELP
 			c = t.generator([]syntax.Form{form}, 0, "k")()
 		}

@@ -15,12 +15,26 @@ type Call interface {
 	// key if the value is empty then. A second Edit stores the first one, and makes all earlier values invalid. So does
 	// a change for a value that Read has returned for the same key. The keyspace event is the name of the command.
 	Edit(key []byte) Edit
+	// TryEdit is Edit, but returns false for a key of another type. Then the command must not use the value.
+	TryEdit(key []byte) (_ Edit, ok bool)
 	// Replace is Edit for a command that does not look at the old value, so it never waits for a cold one. Until Set or
 	// Clear, the command may ask only whether the value exists. See also command.Spec.SkipsValue.
 	Replace(key []byte) Edit
 	// Propagate gives the feed the name of the command with these arguments, in place of the client's. A command that
 	// changes several keys calls it after the change of each.
 	Propagate(args [][]byte)
+	// DateMs returns the date of the log entry. A write that uses it must call Propagate.
+	DateMs() int64
+	// Set is Array, but for a set in RESP3.
+	Set(length int)
+
+	// Labeled returns the keys with a label of Type.Labels that the user may read. It may add a few others, such as
+	// keys that have expired, so the command must check each. It is only for reads.
+	Labeled(label []byte) [][]byte
+	// CountLabeled returns a bound for their number, and is cheap.
+	CountLabeled(label []byte) int
+	// Relabel says that the command changes the labels of a key that exists.
+	Relabel(key []byte)
 }
 
 // Context is the part of a call that needs no key: arguments, limits and the reply.
@@ -63,6 +77,8 @@ type Value interface {
 	Counter
 
 	Exists() bool
+	// MemoryBytes estimates the size of the value, hot and cold.
+	MemoryBytes() int64
 
 	Len() int
 	// Uint reads a little-endian number of one to eight bytes.
@@ -79,6 +95,8 @@ type Value interface {
 	Rank(name []byte) int
 	// Items returns the names and values at the positions from ≤ i < to. The loop must not change the value.
 	Items(from, to int) iter.Seq2[[]byte, []byte]
+	// Backwards is Items, but begins with the last one.
+	Backwards(from, to int) iter.Seq2[[]byte, []byte]
 }
 
 // Edit is a Value that changes. Its methods copy their arguments. Each call is a change for WATCH and the feed, even
@@ -101,7 +119,8 @@ type Edit interface {
 	Clear()
 	// RemoveExpiry makes a key persistent that the command changes.
 	RemoveExpiry()
-	// SetEvent names the keyspace event of the change, also if the change removes the key. It is the name of a command.
+	// SetEvent names the keyspace event of the change, also if the change removes the key. It is the name of a command,
+	// or one of Type.Events. Any other gets no notification.
 	SetEvent(name string)
 
 	// HasRoom reports whether the limits easily allow so much more work and data. It is for work that the command can

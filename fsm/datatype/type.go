@@ -6,7 +6,8 @@ import (
 	"redoubt/fsm/rdb"
 )
 
-// Type describes a data type. Level, Module, Samples, Content, ReplicatedErrors, ScanDump and LoadChunk are optional.
+// Type describes a data type. Level, Module, Events, Labels, Renamed, Samples, Content, ReplicatedErrors, ScanDump
+// and LoadChunk are optional.
 type Type struct {
 	// Kind is stored with each value, so it never changes. It is above 7, and no other type has it.
 	Kind keyspace.Kind
@@ -20,6 +21,12 @@ type Type struct {
 	Module string
 
 	Commands []Command
+	// Events are the keyspace events that are not the name of a command.
+	Events []string
+	// Labels lists the texts by which Call.Labeled finds a value. The engine keeps an index of them.
+	Labels func(v Value, visit func(label []byte))
+	// Renamed is for values that name each other. It runs as the last part of RENAME, and must not refuse or reply.
+	Renamed func(c Call, from, to []byte)
 	// Info names a command that takes only a key, and replies pairs of a name and a value, or the number of elements.
 	// The console shows them.
 	Info string

@@ -13,6 +13,7 @@ import (
 	"redoubt/fsm/types/json"
 	"redoubt/fsm/types/suggest"
 	"redoubt/fsm/types/tdigest"
+	"redoubt/fsm/types/timeseries"
 	"redoubt/fsm/types/topk"
 )
 
@@ -25,6 +26,7 @@ var Types = []*datatype.Type{
 	tdigest.Type(),
 	json.Type(),
 	suggest.Type(),
+	timeseries.Type(),
 }
 
 // Commands has all commands.
