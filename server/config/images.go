@@ -51,6 +51,7 @@ func redisStack() image {
 		variables: []variable{
 			{"REDISEARCH_ARGS", holdsArgumentsOf("redisearch.so")},
 			{"REDISBLOOM_ARGS", holdsArgumentsOf("redisbloom.so")},
+			{"REDISTIMESERIES_ARGS", holdsArgumentsOf("redistimeseries.so")},
 			{"REDIS_ARGS", holdsFlags},
 			{"REDIS_DATA_DIR", namesDataDir},
 		},

@@ -128,6 +128,22 @@ func ofFilters() *Family {
 		withOptions("CF_MAX_EXPANSIONS", "cf-max-expansions", "32", positive))
 }
 
+// The same holds for a time series.
+func ofTimeSeries() []*Family {
+	return []*Family{
+		family(Fixed, "Give these values to TS.CREATE or TS.ADD, and make rules with TS.CREATERULE.",
+			withOptions("RETENTION_POLICY", "ts-retention-policy", "0", longCount),
+			withOptions("DUPLICATE_POLICY", "ts-duplicate-policy", "block", oneOf("block first last min max sum")),
+			withOptions("COMPACTION_POLICY", "ts-compaction-policy", "", anyText),
+			withOptions("IGNORE_MAX_TIME_DIFF", "ts-ignore-max-time-diff", "0", longCount),
+			withOptions("IGNORE_MAX_VAL_DIFF", "ts-ignore-max-val-diff", "0", fraction)),
+		family(NoEffect, "Time series have their own chunks, which are always compressed, and no threads.",
+			withOptions("CHUNK_SIZE_BYTES", "ts-chunk-size-bytes", "4096", positive),
+			withOptions("ENCODING CHUNK_TYPE", "ts-encoding", "compressed", oneOf("compressed uncompressed")),
+			withOptions("NUM_THREADS", "ts-num-threads", "3", positive)),
+	}
+}
+
 // unlimited is the highest limit of results in Redis, which stands for none.
 const unlimited = "2147483648"
 
@@ -156,6 +172,8 @@ func OptionsOf(module string) (all []Option) {
 		all, families = optionsOfTheCluster(), ofSearch()
 	case "bf":
 		families = []*Family{ofFilters()}
+	case "timeseries":
+		families = ofTimeSeries()
 	}
 	for _, f := range families {
 		for _, p := range f.Parameters {

@@ -12,13 +12,13 @@ import (
 // redoubt loads no code. But it has the commands of some modules of Redis, so loadmodule may name their files.
 
 // modulesByFile has the names of registry.Modules by those of their files, without "lib" and ".so".
-var modulesByFile = map[string]string{"rejson": "ReJSON", "redisearch": "search", "redisbloom": "bf"}
+var modulesByFile = map[string]string{
+	"rejson": "ReJSON", "redisearch": "search", "redisbloom": "bf", "redistimeseries": "timeseries",
+}
 
-// bundledModules are those that redoubt lacks, and that the images of Redis 8 and Redis Stack load without being asked.
+// bundledModules are those that redoubt lacks, and that the image of Redis Stack loads without being asked.
 // So their names on a command line do not show that an application needs them.
 var bundledModules = []string{
-	"/usr/local/lib/redis/modules/redistimeseries.so",
-	"/opt/redis-stack/lib/redistimeseries.so",
 	"/opt/redis-stack/lib/rediscompat.so",
 	"/opt/redis-stack/lib/redisgears.so",
 }
@@ -34,7 +34,7 @@ func (s *Settings) loadModule(a assignment) error {
 	case slices.Contains(bundledModules, path.Clean(file)):
 		s.notes = append(s.notes, fmt.Sprintf("loadmodule %s has no effect: redoubt lacks its commands", file))
 	default:
-		return fmt.Errorf("%s: redoubt has no modules besides the built-in JSON, search and filters: "+
+		return fmt.Errorf("%s: redoubt has no modules besides the built-in JSON, search, filters and time series: "+
 			"remove %s if the application does not need it", a.label, file)
 	}
 	return nil

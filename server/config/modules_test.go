@@ -38,7 +38,7 @@ func TestLoadModule(t *testing.T) {
 		{
 			line: "--requirepass a" + ofRedis8 + "/redisbloom.so" + ofRedis8 + "/redisearch.so" +
 				ofRedis8 + "/redistimeseries.so" + ofRedis8 + "/rejson.so",
-			want: "requirepass=a", warning: "redistimeseries.so has no effect: redoubt lacks",
+			want: "requirepass=a", warning: "timeseries is built in",
 		},
 		{
 			line: "--protected-mode no --daemonize no" + ofStack + "rediscompat.so" +
@@ -46,7 +46,10 @@ func TestLoadModule(t *testing.T) {
 				ofStack + "redisbloom.so" + ofStack + "redisgears.so v8-plugin-path /a.so --requirepass a",
 			want: "requirepass=a", warning: "redisgears.so has no effect: redoubt lacks",
 		},
-		{line: "--loadmodule /modules/redistimeseries.so", refusal: "has no modules"},
+		{line: "--loadmodule redistimeseries.so DUPLICATE_POLICY BLOCK NUM_THREADS 8", warning: "timeseries is built in"},
+		{line: "--loadmodule redistimeseries.so RETENTION_POLICY 20", refusal: "ts-retention-policy"},
+		{line: "--ts-compaction-policy max:1m:1d", refusal: "TS.CREATERULE"},
+		{line: "--loadmodule /modules/redisgears.so", refusal: "has no modules"},
 		{line: "--loadmodule /rejson.so/other.so rejson.so", refusal: "has no modules"},
 		{line: "--loadmodule", refusal: "takes one value, not 0"},
 	})

@@ -82,6 +82,7 @@ func (f *Family) applying(apply func(*Settings, string)) *Family {
 var families = sync.OnceValue(func() []*Family {
 	return slices.Concat(counterparts(), ignoredForData(),
 		ignoredForReplication(), ignoredForProcess(), limited(), fixed(), ofSearch(), []*Family{ofFilters()},
+		ofTimeSeries(),
 		ofOtherVersions())
 })
 
