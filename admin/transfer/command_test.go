@@ -55,7 +55,8 @@ func TestKeysOfCommands(t *testing.T) {
 		"SORT a STORE b":        "1:a 1:b",
 		"XGROUP SETID a g 0":    "1:a",
 		"SPUBLISH c m":          "",
-		"TS.ADD a 1 1":          "",
+		"TS.ADD a 1 1":          "1:a",
+		"GRAPH.DELETE a":        "",
 	} {
 		var got []string
 		for _, k := range in(1, strings.Fields(text)...).keys() {

@@ -42,7 +42,7 @@ func (p Patterns) narrow(c dbCommand) (args []string, ok bool) {
 		return p.narrowGroups(name, c.args[1:], 1), true
 	case name == "MSET", name == "MSETNX": // a source sends MSETNX only if it has set all keys
 		return p.narrowGroups("MSET", c.args[1:], 2), true
-	case name == "JSON.MSET":
+	case name == "JSON.MSET", name == "TS.MADD":
 		return p.narrowGroups(name, c.args[1:], 3), true
 	}
 	return nil, false

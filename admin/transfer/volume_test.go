@@ -151,7 +151,7 @@ func TestCommandsOfAnAOF(t *testing.T) {
 		{"a script needs the Lua of Redis 6", aof(`EVAL "print('') redis.call('SET','a',1)" 0`), "error: print"},
 		{"a script changes a library", aof(`EVAL "string.x = 1 redis.call('SET','a',1)" 0`), "error: readonly"},
 		{"unknown script", aof("EVALSHA " + itsID + " 0"), "error: NOSCRIPT"},
-		{"a script calls an unknown command", aof(`EVAL "redis.call('TS.ADD','a')" 0`), "error: Unknown Redis command"},
+		{"a script calls an unknown command", aof(`EVAL "redis.call('GRAPH.DELETE','a')" 0`), "error: Unknown Redis command"},
 		{"functions", aof(`FUNCTION LOAD "#!lua name=l\nredis.register_function('f',function() redis.call('INCR','a') end)"; FCALL f 0`), "0/a=1"},
 		{"a command that needs all rights", aof("SET a 1; RPUSH l x; SORT l BY nosort GET a STORE m; DEL l m"), "0/a=1"},
 		{"no change of data", aof("PING; PFCOUNT h; PFDEBUG TODENSE h; PUBLISH c m"), ""},
@@ -159,7 +159,7 @@ func TestCommandsOfAnAOF(t *testing.T) {
 		{"unknown command", setA + aof("XCFGSET s"), `error: appendonly.aof: byte 27: redoubt refuses ["XCFGSET" "s"] in database 0: ERR unknown command`},
 		{"refused command", setA + aof("LPUSH a 1"), "error: WRONGTYPE"},
 		{"refused among others", setA + aof("LPUSH a 1; SET b 1"), `error: aof: byte 27: redoubt refuses ["LPUSH" "a"]`},
-		{"command of a module", aof("TS.ADD a 1 1"), `error: "TS.ADD" is a command of a module`},
+		{"command of a module", aof("GRAPH.DELETE a"), `error: "GRAPH.DELETE" is a command of a module`},
 		{"users", aof("ACL SETUSER u on"), "error: it does not belong into such a file"},
 		{"settings", aof("REDOUBT SET import-mode no"), "error: it does not belong into such a file"},
 		{"too few databases", aof("SELECT 16; SET a 1"), "error: needs the setting databases 17 or more"},
@@ -499,7 +499,7 @@ func TestKeysOfAnRDBFile(t *testing.T) {
 	damaged := strings.Replace(rdbFile("1", 0, twice, longKey), "\x01s", "\x01t", 1)
 	const searchData = "\xf7\x81\x7e\xdf\xe2\x9d\xd7\xb1\xd0\x11\x02\x01"
 	const fileEnd = "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
-	const module = "REDIS0009\x07\x01m\x81\x4d\x20\xc1\xf9\x36\x0f\x10\x03\x00\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	const module = "REDIS0009\x07\x01m\x81\x51\x20\xc1\xf9\x36\x0f\x10\x03\x00\xff\x00\x00\x00\x00\x00\x00\x00\x00"
 	for _, test := range []struct{ name, file, want string }{
 		{"expired", rdbFile("1", 5), ""},
 		{"long", rdbFile(long, 1000*nowSeconds+3000), "0/a=" + long + "+3s"},
@@ -511,7 +511,7 @@ func TestKeysOfAnRDBFile(t *testing.T) {
 		{"an unused module for search", "REDIS0009" + searchData + "\x02\x00\x00\x00\x01a\x011" + fileEnd, "0/a=1"},
 		{"a search index", "REDIS0009" + searchData + "\x02\x01\x05\x04idx\x00\x05\x01f\x00" + fileEnd, `error: search indexes (such as "idx")`},
 		{"data of another module", "REDIS0009\xf7\x01\x02\x02\x05\x01x\x00" + fileEnd, `error: module type AAAAAAAAA (such as "x")`},
-		{"module", module, "error: the module type TSDB-TYPE"},
+		{"module", module, "error: the module type USDB-TYPE"},
 		{"empty", "", "error: unexpected EOF"},
 	} {
 		dir := volume("dump.rdb", test.file)

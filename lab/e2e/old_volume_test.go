@@ -237,7 +237,7 @@ func TestImportOfAnAOF(t *testing.T) {
 	for name, content := range map[string]string{
 		"plain":      string(resp.AppendCommand(nil, "FLUSHALL")) + string(counterAOF(2)),
 		"preamble":   preamble + string(counterAOF(2)),
-		"module":     string(resp.AppendCommand(nil, "TS.ADD", "j", "1", "1")) + string(counterAOF(4)),
+		"module":     string(resp.AppendCommand(nil, "GRAPH.DELETE", "j")) + string(counterAOF(4)),
 		"base":       preamble,
 		"a.manifest": "file base seq 1 type b\nfile module seq 1 type i\n",
 	} {
