@@ -37,6 +37,7 @@ func dump(c *call) {
 	if r.Kind == keyspace.Stream {
 		w.UseBacklen(c.store.dumpBacklen())
 	}
+	w.OmitLinks()
 	c.dumpValue(&w, &r)
 	c.bulk(w.Payload())
 }

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/search/index"
 )
@@ -47,3 +49,25 @@ func (s *executor) swapDatabases(a, b int) {
 }
 
 func (s *state) hasIndexesOn(db int) bool { return s.indexes != nil && db == index.DocumentsDB }
+
+// Keys of the hidden database, which no index follows.
+
+func (s *executor) putHidden(place keyspace.Place, r *keyspace.Record) {
+	s.space.Put(s.indexDB(), place, r)
+}
+
+func (s *executor) removeHidden(key []byte) {
+	if place, found := s.space.Peek(s.indexDB(), key, new(keyspace.Record)); found {
+		s.space.Remove(s.indexDB(), place, key)
+	}
+}
+
+func (s *executor) moveHidden(from, to []byte) {
+	var r keyspace.Record
+	if place, found := s.space.Find(s.indexDB(), from, &r); found {
+		r.Key, r.Short = to, slices.Clone(r.Short) // its memory in the keyspace may be reused
+		s.space.NoteMove(s.indexDB(), from, &r)
+		s.space.Remove(s.indexDB(), place, from)
+		s.space.Put(s.indexDB(), s.space.Place(to), &r)
+	}
+}

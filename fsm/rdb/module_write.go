@@ -61,6 +61,12 @@ func (w *Writer) moduleData(id, when uint64, write func(*ModuleWriter)) {
 	w.number(partEnd)
 }
 
+// OmitLinks is for the DUMP of a client. As in Redis, its payload does not name other keys.
+func (w *Writer) OmitLinks() { w.omitsLinks = true }
+
+// OmitsLinks reports whether the value must leave out the names of other keys.
+func (w *ModuleWriter) OmitsLinks() bool { return w.out != nil && w.out.omitsLinks }
+
 // Key returns the name of the key in a file. It is empty in a payload, which can be restored under any name.
 func (w *ModuleWriter) Key() []byte {
 	if w.out == nil {

@@ -23,6 +23,8 @@ type Writer struct {
 
 	streamForm  byte // of the current stream
 	dropsActive bool // Consumer.ActiveMs is not written, so that Redis 7.0 can read streams
+
+	omitsLinks bool
 }
 
 // UseBacklen chooses the form of what is written from now on.
