@@ -70,6 +70,8 @@ func rowsOfCommands() []traffic.Load {
 		row("HSET-indexed", 400, 96, 8, "hset|product:{r}"+product, index, "hset|product:{i}"+product),
 		row("FT.SEARCH", 400, 48, 1, "ft.search|products|word{n2} @price:[50 350]", index, "hset|product:{i}"+product),
 		row("BF.ADD", 1500, 640, 32, "bf.add|seen|id:{i}", "bf.reserve|seen|0.01|100000", "bf.madd|seen||old:{i}"),
+		row("TS.ADD", 1500, 640, 32, "ts.add|load|2{i}000|{n2}.{n2}",
+			"ts.create|load|labels|host|a", "ts.madd||load|1{i}000|{n2}.{n2}"),
 	}
 }
 

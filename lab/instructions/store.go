@@ -52,6 +52,7 @@ type batch struct {
 func newNode() *node {
 	plan := fsm.PlanMemory(16 << 30)
 	n := &node{store: fsm.New(fsm.Config{Budget: plan.Budget()})}
+	_ = n.store.RaiseLevel(fsm.HighestLevel) // each Store supports it
 	for _, entry := range [][]byte{
 		fsm.MaxPinnedEntry(plan.KeyBytes), fsm.MaxMemoryEntry(40 << 30),
 	} {
