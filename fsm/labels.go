@@ -91,9 +91,9 @@ func (s *executor) indexLabels(db int, key []byte) {
 		items.Put(&keyspace.Record{Kind: keyspace.String, Key: name, Short: hashes})
 	}
 	if items.Len() == 0 {
-		s.space.Remove(s.indexDB(), place, r.Key)
+		s.removeHidden(r.Key)
 	} else {
-		s.space.Put(s.indexDB(), place, &r)
+		s.putHidden(place, &r)
 	}
 }
 
@@ -129,27 +129,11 @@ func (s *executor) labelsOf(db int) (r keyspace.Record, place keyspace.Place) {
 
 func (s *executor) dropLabels(db int) { s.removeHidden(labelsKey(db)) }
 
-func (s *executor) removeHidden(key []byte) {
-	if place, found := s.space.Peek(s.indexDB(), key, new(keyspace.Record)); found {
-		s.space.Remove(s.indexDB(), place, key)
-	}
-}
-
 func (s *executor) swapLabels(a, b int) {
 	spare := []byte(labelsPrefix)
 	s.moveHidden(labelsKey(a), spare)
 	s.moveHidden(labelsKey(b), labelsKey(a))
 	s.moveHidden(spare, labelsKey(b))
-}
-
-func (s *executor) moveHidden(from, to []byte) {
-	var r keyspace.Record
-	if place, found := s.space.Find(s.indexDB(), from, &r); found {
-		r.Key, r.Short = to, slices.Clone(r.Short) // its memory in the keyspace may be reused
-		s.space.NoteMove(s.indexDB(), from, &r)
-		s.space.Remove(s.indexDB(), place, from)
-		s.space.Put(s.indexDB(), s.space.Place(to), &r)
-	}
 }
 
 // hiddenKeysOfSearch lists the other keys of the hidden database.

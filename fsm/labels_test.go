@@ -17,22 +17,23 @@ func TestTheIndexOfLabelsFollowsEachChange(t *testing.T) {
 	payload := payloadOfKey(storeWith(t, s, "TS.CREATE a LABELS room y"), "a")
 	effects, nowMs := checkEffectsOf(t, s), int64(1000)
 	keys := []string{"a", "b", "c", "", strings.Repeat("k", 1500)}
+	choices := map[string][]string{"key": keys, "text": {"x", "y"}, "db": {"0", "1", "2"}, "payload": {payload}}
+	const script = "redis.call('ts.add', 'b', '*', 1, 'LABELS', 'room', 'x') redis.call('del', 'a')"
+	choices["script"] = []string{script}
 	for range 2000 {
 		words := strings.Fields(pickOf(rng,
-			"TS.CREATE key LABELS room text", "TS.ADD key * 1 LABELS room text room text", "TS.INCRBY key 1 LABELS room text",
+			"TS.CREATE key LABELS room text", "TS.ADD key * 1 LABELS room text room text",
+			"TS.INCRBY key 1 LABELS room text", "MOVE key db",
 			"TS.ALTER key LABELS room text", "TS.ALTER key LABELS", "TS.CREATERULE key key AGGREGATION sum 2",
-			"DEL key", "SET key 1", "MSET key 1 key 2", "SUNIONSTORE key none", "PEXPIRE key 3", "RENAME key key", "MOVE key db",
+			"DEL key", "SET key 1", "MSET key 1 key 2", "SUNIONSTORE key none", "PEXPIRE key 3", "RENAME key key",
 			"COPY key key DB db REPLACE", "RESTORE key 0 payload REPLACE", "SWAPDB db db",
-			pickOf(rng, "FLUSHDB", "FLUSHALL", "FT.CREATE i SCHEMA f TAG", "PING", "PING", "PING")))
+			pickOf(rng, "FLUSHDB", "FLUSHALL", "FT.CREATE i SCHEMA f TAG", "EVAL script 0", "EVAL script 0")))
 		for i, word := range words {
-			if choices := map[string][]string{"key": keys, "text": {"x", "y"}, "db": {"0", "1", "2"}, "payload": {payload}}[word]; choices != nil {
-				words[i] = pickOf(rng, choices...)
+			if choices[word] != nil {
+				words[i] = pickOf(rng, choices[word]...)
 			}
 		}
 		c := commandIn(rng.IntN(2), words...)
-		if words[0] == "PING" {
-			c = commandIn(c.DB, "EVAL", "redis.call('ts.add', 'b', '*', 1, 'LABELS', 'room', 'x') redis.call('del', 'a')", "0")
-		}
 		nowMs++
 		effects.apply(s.Index()+1, entryOf(nowMs, 1, c))
 		for db := range 3 {
@@ -40,7 +41,8 @@ func TestTheIndexOfLabelsFollowsEachChange(t *testing.T) {
 		}
 	}
 	checkStore(t, s)
-	if storeWith(t, s, "FLUSHALL"); s.space.Len(s.indexDB()) > 0 {
+	storeWith(t, s, "FLUSHALL")
+	if s.space.Len(s.indexDB()) > 0 {
 		t.Error("FLUSHALL leaves hidden keys")
 	}
 }
@@ -71,7 +73,8 @@ func TestEvictionRemovesLabels(t *testing.T) {
 	for i := range 300 {
 		storeWith(t, s, fmt.Sprintf("TS.ADD k%d 1 1 LABELS room x id %d", i, i))
 	}
-	storeWith(t, s, "REDOUBT SET maxmemory-policy allkeys-random", fmt.Sprint("REDOUBT SET maxmemory ", s.MemoryBytes()/2))
+	storeWith(t, s, "REDOUBT SET maxmemory-policy allkeys-random",
+		fmt.Sprint("REDOUBT SET maxmemory ", s.MemoryBytes()/2))
 	for range 20 {
 		applyAlone(s, lineOf(0, "SET other 1"))
 	}
@@ -105,7 +108,8 @@ func TestLabelsShowOnlyKeysThatTheUserMayRead(t *testing.T) {
 			c := commandsOf(line)[0]
 			c.User = s.users.Named("ann").ID
 			reply := applyAlone(s, c)
-			got := slices.DeleteFunc([]string{"mine", "secret", "NOPERM"}, func(w string) bool { return !strings.Contains(reply, w) })
+			got := slices.DeleteFunc([]string{"mine", "secret", "NOPERM"},
+				func(w string) bool { return !strings.Contains(reply, w) })
 			if strings.Join(got, " ") != want {
 				t.Errorf("with %s, %s replies %q, want %q", rules, line, reply, want)
 			}

@@ -154,9 +154,10 @@ type registeredValue struct {
 	edit
 	dataType   *datatype.Type
 	hasChanged bool
-	event      string // empty: the usual one
-	isRestored bool   // RESTORE builds it, so it has no key yet
-	itemKey    []byte // memory for keyOf
+	event      string   // empty: the usual one
+	isRestored bool     // RESTORE builds it, so it has no key yet
+	itemKey    []byte   // memory for keyOf
+	shortKey   [16]byte // its first memory
 }
 
 func (v *registeredValue) open(e edit, t *datatype.Type) {
@@ -177,6 +178,9 @@ func (v *registeredValue) finish() {
 func (v *registeredValue) isEmpty() bool {
 	return len(v.Short) == 0 && v.Len() == 0 && (v.Record.Items == nil || v.Record.Items.Len() == 0)
 }
+
+// Exists saves the copy that the method of the record would make.
+func (v *registeredValue) Exists() bool { return v.Kind != keyspace.Missing }
 
 func (v *registeredValue) Clear() {
 	v.ClearValue()
@@ -329,6 +333,9 @@ func (v *registeredValue) extend(length int) {
 
 // keyOf returns the key of an item. The items of a stream begin with a tag, and these all have 0.
 func (v *registeredValue) keyOf(name []byte) []byte {
+	if v.itemKey == nil {
+		v.itemKey = v.shortKey[:]
+	}
 	if len(name) >= cap(v.itemKey) {
 		v.call.countMemory(2 * len(name))
 	}
@@ -337,10 +344,11 @@ func (v *registeredValue) keyOf(name []byte) []byte {
 }
 
 func (v *registeredValue) items() keyspace.Items {
-	if v.HasBytes() || !v.Exists() {
-		return v.call.store.space.Items(&keyspace.Record{Kind: v.dataType.Kind})
+	r := &v.Record
+	if r.HasBytes() || r.Kind == keyspace.Missing {
+		r = &keyspace.Record{Kind: v.dataType.Kind}
 	}
-	return v.call.store.space.Items(&v.Record)
+	return v.call.store.space.Items(r)
 }
 
 func (v *registeredValue) editItems() *keyspace.Items {

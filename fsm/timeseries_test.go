@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"redoubt/resp"
 )
 
 // seriesModel is a time series with the policy LAST.
@@ -58,7 +60,9 @@ func sumOfValues(values []float64) (sum float64) {
 }
 
 // buckets returns pairs of a time and a value.
-func (m *seriesModel) buckets(from, to int64, kind string, durationMs, alignMs int64, isReverse bool) (all [][2]float64) {
+func (m *seriesModel) buckets(
+	from, to int64, kind string, durationMs, alignMs int64, isReverse bool,
+) (all [][2]float64) {
 	times, values := slices.Sorted(maps.Keys(m.samples)), []float64(nil)
 	times = slices.DeleteFunc(times, func(ms int64) bool { return ms < from || ms > to })
 	if isReverse {
@@ -66,7 +70,8 @@ func (m *seriesModel) buckets(from, to int64, kind string, durationMs, alignMs i
 	}
 	start := func(ms int64) int64 { return max(ms-(ms+durationMs*alignMs-alignMs)%durationMs, 0) }
 	for i, ms := range times {
-		if values = append(values, m.samples[ms]); i+1 == len(times) || start(times[i+1]) != start(ms) {
+		values = append(values, m.samples[ms])
+		if i+1 == len(times) || start(times[i+1]) != start(ms) {
 			all, values = append(all, [2]float64{float64(start(ms)), modelAggregations[kind](values)}), nil
 		}
 	}
@@ -92,17 +97,20 @@ func wantSamples(t *testing.T, s *Store, c Command, want [][2]float64) {
 	}
 }
 
-// In half of the runs the series has a retention. In the others it has rules, whose results must always be those of a range.
+// In half of the runs the series has a retention. In the others it has rules, whose results must
+// always be those of a range.
 func TestTimeSeriesFollowAPlainModel(t *testing.T) {
 	seed := cmp.Or(*compatSeed, rand.Uint64())
 	t.Logf("replay with -compat.seed=%d", seed)
 	rng, kinds := rand.New(rand.NewPCG(seed, 0)), slices.Sorted(maps.Keys(modelAggregations))
 	for run := range 4 {
 		s, m := newest(withColdValues(Config{})), seriesModel{samples: map[int64]float64{}}
-		storeWith(t, s, "TS.CREATE k DUPLICATE_POLICY last CHUNK_SIZE 48 ENCODING "+pickOf(rng, "compressed", "uncompressed"))
+		storeWith(t, s, "TS.CREATE k DUPLICATE_POLICY last CHUNK_SIZE 48 ENCODING "+
+			pickOf(rng, "compressed", "uncompressed"))
 		rules, ruleMs, ruleAlignMs := kinds[:run%2*len(kinds)], 1+rng.Int64N(200), rng.Int64N(300)
 		for _, kind := range rules {
-			storeWith(t, s, "TS.CREATE "+kind, fmt.Sprint("TS.CREATERULE k ", kind, " AGGREGATION ", kind, " ", ruleMs, " ", ruleAlignMs))
+			storeWith(t, s, "TS.CREATE "+kind,
+				fmt.Sprint("TS.CREATERULE k ", kind, " AGGREGATION ", kind, " ", ruleMs, " ", ruleAlignMs))
 		}
 		for range 1500 {
 			lastMs := m.lastMs()
@@ -110,7 +118,8 @@ func TestTimeSeriesFollowAPlainModel(t *testing.T) {
 			to := from + rng.Int64N(pickOf[int64](rng, 3, 30, 30, 600))
 			switch n := rng.IntN(100); {
 			case n < 80:
-				ms, value := pickOf(rng, lastMs+5, lastMs+rng.Int64N(30), from), float64(rng.IntN(99)-9)/pickOf(rng, 1.0, 10, 7)
+				ms := pickOf(rng, lastMs+5, lastMs+rng.Int64N(30), from)
+				value := float64(rng.IntN(99)-9) / pickOf(rng, 1.0, 10, 7)
 				isKept := m.retentionMs == 0 || ms >= lastMs-m.retentionMs
 				if reply := applyAlone(s, lineOf(0, "TS.ADD k %d %v", ms, value)); isKept != (reply[0] == ':') {
 					t.Fatalf("the sample at %d gets %q; the last one is at %d", ms, reply, lastMs)
@@ -126,23 +135,31 @@ func TestTimeSeriesFollowAPlainModel(t *testing.T) {
 					t.Fatalf("TS.DEL k %d %d replies %q, want %d", from, to, got, want)
 				}
 			case n == 83 && len(rules) == 0:
-				m.retentionMs = pickOf[int64](rng, 0, 500, 3000)
+				m.retentionMs = pickOf[int64](rng, 0, 0, 100, 500, 3000)
 				storeWith(t, s, fmt.Sprint("TS.ALTER k RETENTION ", m.retentionMs))
 			case n == 84:
-				applyAlone(s, commandIn(0, "RESTORE", "k", "0", payloadOfKey(s, "k"), "REPLACE"))
+				if len(rules) > 0 {
+					s = load(t, fileOfSeries(t, s))
+				} else {
+					applyAlone(s, commandIn(0, "RESTORE", "k", "0", payloadOfKey(s, "k"), "REPLACE"))
+				}
 				storeWith(t, s, "RENAME k moved", "RENAME moved k")
 				for s.Spill() {
 				}
 			case n < 90 && len(rules) > 0:
 				kind := pickOf(rng, rules...)
-				wantSamples(t, s, lineOf(0, "TS.RANGE %s - + LATEST", kind), m.buckets(0, lastMs, kind, ruleMs, ruleAlignMs, false))
+				wantSamples(t, s, lineOf(0, "TS.RANGE %s - + LATEST", kind),
+					m.buckets(0, lastMs, kind, ruleMs, ruleAlignMs, false))
 			default:
 				name, kind := pickOf(rng, "RANGE", "REVRANGE"), pickOf(rng, kinds...)
 				durationMs, alignMs := 1+rng.Int64N(50), rng.Int64N(99)
-				wantSamples(t, s, lineOf(0, "TS.%s k %d %d ALIGN %d AGGREGATION %s %d", name, from, to, alignMs, kind, durationMs),
+				wantSamples(t, s, lineOf(0, "TS.%s k %d %d ALIGN %d AGGREGATION %s %d",
+					name, from, to, alignMs, kind, durationMs),
 					m.buckets(from, to, kind, durationMs, alignMs, name == "REVRANGE"))
-				wantSamples(t, s, lineOf(0, "TS.%s k - +", name), m.buckets(0, lastMs, "last", 1, 0, name == "REVRANGE"))
-				if info := decodeReply([]byte(applyAlone(s, lineOf(0, "TS.INFO k")))).([]any); info[1] != int64(len(m.samples)) {
+				wantSamples(t, s, lineOf(0, "TS.%s k - +", name),
+					m.buckets(0, lastMs, "last", 1, 0, name == "REVRANGE"))
+				info := decodeReply([]byte(applyAlone(s, lineOf(0, "TS.INFO k")))).([]any)
+				if info[1] != int64(len(m.samples)) {
 					t.Fatalf("TS.INFO has %v samples, want %d", info[1], len(m.samples))
 				}
 			}
@@ -158,7 +175,8 @@ func regularSeries(t *testing.T, s *Store, options string, samples int) *Store {
 	for first := 0; first < samples; first += 1000 {
 		line := []byte("TS.MADD")
 		for i := first; i < first+1000; i++ {
-			line = fmt.Appendf(line, " k %d %.1f", 1_800_000_000_000+1000*int64(i), 50+20*math.Sin(float64(i)/50)+float64(i*i%13))
+			line = fmt.Appendf(line, " k %d %.1f", 1_800_000_000_000+1000*int64(i),
+				50+20*math.Sin(float64(i)/50)+float64(i*i%13))
 		}
 		storeWith(t, s, string(line))
 	}
@@ -172,8 +190,33 @@ func TestRegularSamplesTakeAtMostThreeBytes(t *testing.T) {
 	if s.space.Bytes() > 3*samples {
 		t.Errorf("%d samples take %d bytes", samples, s.space.Bytes())
 	}
-	if s = regularSeries(t, newest(Config{}), "RETENTION 1000000", samples); s.space.Bytes() > 5000 {
+	s = regularSeries(t, newest(Config{}), "RETENTION 1000000", samples)
+	if s.space.Bytes() > 5000 {
 		t.Errorf("1,000 samples that the retention keeps take %d bytes", s.space.Bytes())
+	}
+}
+
+// A shorter retention leaves most old chunks for later, and must hide them for good.
+func TestExpiredSamplesNeverComeBack(t *testing.T) {
+	for line, want := range map[string]int64{
+		"TS.ALTER k RETENTION 0": 3, "TS.DEL k 1800009998000 +": 1, "TS.DEL k - +": 0,
+	} {
+		s := storeWith(t, regularSeries(t, newest(Config{}), "", 10_000), "TS.ALTER k RETENTION 2000", line)
+		info := decodeReply([]byte(applyAlone(s, lineOf(0, "TS.INFO k")))).([]any)
+		if info[1] != want || s.space.Bytes() > 1000 {
+			t.Errorf("after %s there are %v samples in %d bytes, want %d", line, info[1], s.space.Bytes(), want)
+		}
+	}
+}
+
+func TestTimeSeriesWaitForTheirLevel(t *testing.T) {
+	payload := payloadOfKey(storeWith(t, newest(Config{}), "TS.ADD k 1 1 LABELS a b"), "k")
+	s := newest(Config{HighestLevel: 6})
+	for _, c := range append(commandsOf("TS.CREATE k LABELS a b", "TS.ADD k 1 1", "TS.INCRBY k 1"),
+		commandIn(0, "RESTORE", "k", "0", payload)) {
+		if reply := applyAlone(s, c); reply != "-"+resp.ErrLevel+"\r\n" || s.space.Bytes() > 0 {
+			t.Errorf("%s replies %q, and leaves %d bytes", c.Args[0], reply, s.space.Bytes())
+		}
 	}
 }
 
@@ -229,14 +272,12 @@ func TestTheFeedHasTheTimeOfEachSample(t *testing.T) {
 // Each kind of rule moves in the middle of a bucket.
 func TestRulesGoOnAfterAnExport(t *testing.T) {
 	s := storeWith(t, newest(Config{}), "TS.CREATE source")
-	for kind := range strings.FieldsSeq("min max sum avg count first last range std.p std.s var.p var.s twa countnan countall") {
+	const kinds = "min max sum avg count first last range std.p std.s var.p var.s twa countnan countall"
+	for kind := range strings.FieldsSeq(kinds) {
 		storeWith(t, s, "TS.CREATE "+kind, "TS.CREATERULE source "+kind+" AGGREGATION "+kind+" 10")
 	}
 	storeWith(t, s, "TS.MADD source 3 1 source 12 5 source 14 nan source 15 -2.5")
-	var file []byte
-	if err := s.WriteRDB(RDBOptions{}, func(piece []byte) error { file = append(file, piece...); return nil }); err != nil {
-		t.Fatal(err)
-	}
+	file := fileOfSeries(t, s)
 	if bytes.Count(file, []byte("\x05\x08countall")) != 2 {
 		t.Error("the module takes the name of a key from its value, but the file has it only in the rule")
 	}
@@ -244,4 +285,14 @@ func TestRulesGoOnAfterAnExport(t *testing.T) {
 	imported := storeWith(t, load(t, file), later)
 	(&typeTest{T: t}).wantSame("the import", payloads(imported), payloads(storeWith(t, s, later)))
 	wantSamples(t, imported, lineOf(0, "TS.RANGE sum - +"), [][2]float64{{0, 1}, {10, 6.5}})
+	applyAlone(s, commandIn(0, "RESTORE", "source", "0", payloadOfKey(s, "source"), "REPLACE"))
+	wantSamples(t, storeWith(t, s, "TS.ADD source 99 1"), lineOf(0, "TS.RANGE sum 20 +"), nil) // DUMP has no rules
+}
+
+func fileOfSeries(t *testing.T, s *Store) (file []byte) {
+	err := s.WriteRDB(RDBOptions{}, func(piece []byte) error { file = append(file, piece...); return nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	return file
 }

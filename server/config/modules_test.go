@@ -46,7 +46,7 @@ func TestLoadModule(t *testing.T) {
 				ofStack + "redisbloom.so" + ofStack + "redisgears.so v8-plugin-path /a.so --requirepass a",
 			want: "requirepass=a", warning: "redisgears.so has no effect: redoubt lacks",
 		},
-		{line: "--loadmodule redistimeseries.so DUPLICATE_POLICY BLOCK NUM_THREADS 8", warning: "timeseries is built in"},
+		{line: "--loadmodule redistimeseries.so DUPLICATE_POLICY BLOCK NUM_THREADS 8", warning: "is built in"},
 		{line: "--loadmodule redistimeseries.so RETENTION_POLICY 20", refusal: "ts-retention-policy"},
 		{line: "--ts-compaction-policy max:1m:1d", refusal: "TS.CREATERULE"},
 		{line: "--loadmodule /modules/redisgears.so", refusal: "has no modules"},

@@ -115,7 +115,8 @@ const (
 // configure reads the options of a series. As in the module, they count also among the labels, because clients send
 // IGNORE there. It reports whether there are new labels.
 func (a *arguments) configure(s *settings, d *description) (hasLabels bool) {
-	if hasLabels = a.skipToLabels(); hasLabels {
+	hasLabels = a.skipToLabels()
+	if hasLabels {
 		labels, _ := a.after("labels")
 		d.labels = labels.labels()
 	}
@@ -158,7 +159,7 @@ func (a arguments) skipToLabels() bool {
 			"retention", "chunk_size", "encoding", "duplicate_policy", "on_duplicate", "timestamp",
 		}, a.option):
 			values = 1
-		case !a.option("compressed") && !a.option("uncompressed"):
+		case !a.option("compressed") && !a.option("uncompressed") && !a.option(""):
 			a.refuseNext()
 		}
 		a.rest = a.rest[min(values, len(a.rest)):]
@@ -181,8 +182,8 @@ func (a *arguments) labels() []label {
 
 // parseValue takes a decimal number or NaN, but no infinity.
 func parseValue(c datatype.Counter, arg []byte) (_ float64, ok bool) {
-	if n, isInteger := resp.ParseInt(arg); isInteger {
-		return float64(n), true
+	if value, isShort := parseShortDecimal(arg); isShort {
+		return value, true
 	}
 	c.Count(1 + len(arg)/16)
 	for _, b := range arg {
@@ -195,4 +196,21 @@ func parseValue(c datatype.Counter, arg []byte) (_ float64, ok bool) {
 	}
 	value, err := strconv.ParseFloat(string(arg), 64)
 	return value, err == nil
+}
+
+// parseShortDecimal is exact, because the mantissa and the power of ten are. It is much faster than strconv.
+func parseShortDecimal(arg []byte) (_ float64, ok bool) {
+	const maxDigits = 15
+	mantissa, point := int64(0), len(arg)-1
+	for i, b := range arg {
+		switch {
+		case i < maxDigits && '0' <= b && b <= '9':
+			mantissa = 10*mantissa + int64(b-'0')
+		case b == '.' && i > 0 && i < point && point == len(arg)-1 && point-i <= maxDecimals:
+			point = i
+		default:
+			return 0, false
+		}
+	}
+	return float64(mantissa) / powerOfTen(uint64(len(arg)-1-point)), len(arg) > 0
 }

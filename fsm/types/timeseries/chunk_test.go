@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"strconv"
 	"testing"
 
 	"redoubt/fsm/rdb"
@@ -14,8 +15,8 @@ import (
 func FuzzChunksKeepEachBit(f *testing.F) {
 	var seed []byte
 	for i, value := range []float64{
-		0, math.Copysign(0, -1), 1, 21.3, 21.35, 1e-9, 1.0 / 3, 1.0 / 3, nan(), math.Inf(-1), 1 << 53, 1 - 1<<53, 1<<53 - 1,
-		math.MaxFloat64, 5e-324, 7,
+		0, math.Copysign(0, -1), 1, 21.3, 21.35, 1e-9, 1.0 / 3, 1.0 / 3, nan(), math.Inf(-1), 1 << 53,
+		1 - 1<<53, 1<<53 - 1, math.MaxFloat64, 5e-324, 7,
 	} {
 		seed = appendSample(seed, sample{1 << (i * 7 % 16 * 4), value})
 	}
@@ -35,7 +36,8 @@ func FuzzChunksKeepEachBit(f *testing.F) {
 			"compressed":   throughPayload(t, samples, saveCompressed, loadCompressed),
 			"uncompressed": throughPayload(t, samples, saveUncompressed, loadUncompressed),
 		} {
-			if !slices.EqualFunc(got, samples, func(a, b sample) bool { return a.ms == b.ms && isSame(a.value, b.value) }) {
+			isEqual := func(a, b sample) bool { return a.ms == b.ms && isSame(a.value, b.value) }
+			if !slices.EqualFunc(got, samples, isEqual) {
 				t.Errorf("%s: %v, want %v", name, got, samples)
 			}
 		}
@@ -89,4 +91,18 @@ func TestValuesHaveTheTextsOfTheModule(t *testing.T) {
 			t.Errorf("%v is %s, want %s", value, got, want)
 		}
 	}
+}
+
+func FuzzShortDecimalsAreThoseOfStrconv(f *testing.F) {
+	for _, text := range []string{
+		"0", "21.3", "007.50", "1.", ".", "1.2.3", "0.123456789", "0.1234567891", "999999999999999", "",
+	} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		want, err := strconv.ParseFloat(text, 64)
+		if got, ok := parseShortDecimal([]byte(text)); ok && (err != nil || got != want) {
+			t.Errorf("%q is %v, want %v, %v", text, got, want, err)
+		}
+	})
 }

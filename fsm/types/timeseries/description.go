@@ -86,7 +86,8 @@ func (d *description) save(e datatype.Edit) {
 	e.Allocate(size)
 	b := binary.AppendUvarint(make([]byte, 0, size), uint64(d.chunkSize))
 	flags := flagIf(d.isUncompressed, uncompressedFlag) | flagIf(d.source != nil, sourceFlag)
-	if b = append(b, flags); d.source != nil {
+	b = append(b, flags)
+	if d.source != nil {
 		b = wire.AppendSized(b, d.source)
 	}
 	b = binary.AppendUvarint(b, uint64(len(d.labels)))

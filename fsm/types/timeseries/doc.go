@@ -5,7 +5,7 @@
 //	time  a chunk of samples (chunk.go), named by the time of its last one: 8 bytes, big endian
 //	0x80  the description: labels, the source, and the settings that only TS.INFO and DUMP need (description.go)
 //	0x81  the rules of compaction, each with its open bucket; missing if there are none (rule.go)
-//	0x82  the head: the newest samples, and all that TS.ADD needs (series.go)
+//	0x82  the head: the newest samples, and all that TS.ADD needs (head.go)
 //
 // So a new sample changes one short item, a range finds its first chunk with one search, and old chunks can be cold.
 //

@@ -27,10 +27,12 @@ const uncompressedOption, compressedOption = 1, 2
 
 func saveBool(w *rdb.ModuleWriter, b bool) { w.Unsigned(uint64(flagIf(b, 1))) }
 
-// save writes the links also for DUMP, where the module leaves them out. They count only if the partner has them too.
 func save(v datatype.Value, w *rdb.ModuleWriter) {
 	s, d := opened(v), describe(v)
 	length, rules := s.length(), s.rules()
+	if w.OmitsLinks() {
+		d.source, rules = nil, nil
+	}
 	w.Text(w.Key())
 	w.Unsigned(uint64(s.retentionMs))
 	w.Unsigned(uint64(d.chunkSize))
@@ -39,7 +41,8 @@ func save(v datatype.Value, w *rdb.ModuleWriter) {
 	w.Double(s.last.value)
 	w.Unsigned(uint64(length))
 	w.Unsigned(uint64(s.policy))
-	if saveBool(w, d.source != nil); d.source != nil {
+	saveBool(w, d.source != nil)
+	if d.source != nil {
 		w.Text(d.source)
 	}
 	w.Unsigned(uint64(s.ignoredMs))
@@ -112,7 +115,8 @@ func (u *rule) save(w *rdb.ModuleWriter) {
 	if u.count == 0 && u.hasExtremes() {
 		main, other = -math.MaxFloat64, math.MaxFloat64
 	}
-	switch w.Double(main); {
+	w.Double(main)
+	switch {
 	case u.hasExtremes():
 		w.Double(other)
 	case u.kind == ofFirst:
@@ -149,7 +153,8 @@ func loadTime(r *rdb.ModuleReader) int64 {
 
 func loadRule(r *rdb.ModuleReader, text func() []byte) rule {
 	u := rule{destination: text()}
-	if u.durationMs = loadTime(r); r.Version >= withAlignment {
+	u.durationMs = loadTime(r)
+	if r.Version >= withAlignment {
 		u.alignMs = loadTime(r)
 	}
 	kind := r.Unsigned()
@@ -164,9 +169,11 @@ func loadRule(r *rdb.ModuleReader, text func() []byte) rule {
 }
 
 func (a *accumulator) load(r *rdb.ModuleReader) {
-	switch a.main, a.count = r.Double(), 1; {
+	a.main, a.count = r.Double(), 1
+	switch {
 	case a.hasExtremes():
-		if a.other = r.Double(); r.Version < withAlignment {
+		a.other = r.Double()
+		if r.Version < withAlignment {
 			r.Text()
 		}
 	case a.kind == ofAverage:
@@ -237,7 +244,8 @@ func (s *saved) loadSamples(r *rdb.ModuleReader, visit func(sample)) {
 	previousMs := int64(-1)
 	checked := func(x sample) {
 		r.Require(x.ms > previousMs)
-		if previousMs = x.ms; math.IsNaN(x.value) {
+		previousMs = x.ms
+		if math.IsNaN(x.value) {
 			x.value = nan()
 		}
 		if s.retentionMs == 0 || x.ms >= s.lastMs-s.retentionMs {
@@ -269,7 +277,7 @@ func load(r *rdb.ModuleReader, e datatype.Edit) {
 	s.save()
 }
 
-// content leaves out the chunks, which differ between servers, and the links, which a DUMP of the module lacks.
+// content leaves out the chunks, which differ between servers, and the links, which a DUMP lacks.
 func content(r *rdb.ModuleReader, data func([]byte)) (header []byte) {
 	s := loadSaved(r, uncounted{})
 	var b [sampleBytes]byte

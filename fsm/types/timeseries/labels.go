@@ -151,7 +151,8 @@ func (s *selection) option(a *arguments) bool {
 		a.Refuse("ERR TSDB: GROUPBY should always come after filter")
 	case a.option("filter"):
 		a.RefuseIf(len(a.rest) == 0, "ERR TSDB: missing labels for filter argument")
-		if s.filter = a.filter(); a.option("groupby") {
+		s.filter = a.filter()
+		if a.option("groupby") {
 			s.parseGroups(a)
 		}
 	default:
@@ -311,8 +312,12 @@ type reduction struct {
 
 func (r *reduction) reply(c datatype.Call, q *query, keys [][]byte) {
 	const accumulatorBytes, positionBytes = 80, 48
+	each := *q
+	if q.isReverse && (q.kind == ofFirst || q.kind == ofLast) { // in a group these do not depend on the direction
+		each.isReverse, each.count = false, math.MaxInt64
+	}
 	for _, key := range keys {
-		for x := range q.result(c, key, opened(c.Read(key))) {
+		for x := range each.result(c, key, opened(c.Read(key))) {
 			c.Count(1)
 			i, found := r.positions[x.ms]
 			if !found {

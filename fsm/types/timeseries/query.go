@@ -50,7 +50,8 @@ func parseQuery(a *arguments, isReverse bool, other func() bool) *query {
 			q.kind, q.durationMs = a.aggregation()
 		case a.option("align"):
 			a.refuseArityIf(len(a.rest) == 0)
-			switch isAligned = true; {
+			isAligned = true
+			switch {
 			case a.option("start") || a.option("-"):
 				a.RefuseIf(isFromStart, "ERR TSDB: start alignment can only be used with explicit start timestamp")
 				q.alignMs = q.from
@@ -99,7 +100,8 @@ func (q *query) result(c datatype.Call, key []byte, s *series) iter.Seq[sample] 
 	return func(yield func(sample) bool) {
 		left := q.count
 		for x := range samples {
-			if left--; !yield(x) || left == 0 {
+			left--
+			if !yield(x) || left == 0 {
 				return
 			}
 		}
@@ -171,7 +173,8 @@ func (w *bucketWalk) run(samples iter.Seq[sample]) {
 		if !bucket.has(x.ms) {
 			next := w.of(x.ms)
 			if bucket != nothing {
-				if a.leave(x, exitMs); !w.end(&a, bucket) {
+				a.leave(x, exitMs)
+				if !w.end(&a, bucket) {
 					return
 				}
 				a = a.following()
@@ -182,7 +185,8 @@ func (w *bucketWalk) run(samples iter.Seq[sample]) {
 				return
 			}
 			bucket = next
-			if entryMs, exitMs = w.edges(bucket); w.isReverse {
+			entryMs, exitMs = w.edges(bucket)
+			if w.isReverse {
 				entryMs, exitMs = exitMs, entryMs
 			}
 		}

@@ -146,7 +146,8 @@ func info(c datatype.Call) {
 	named(c, "chunkCount").Int(int64(s.chunks() + 1))
 	named(c, "chunkSize").Int(d.chunkSize)
 	named(c, "chunkType").Simple([]string{"compressed", "uncompressed"}[flagIf(d.isUncompressed, 1)])
-	if named(c, "duplicatePolicy"); s.policy == noPolicy {
+	named(c, "duplicatePolicy")
+	if s.policy == noPolicy {
 		c.Null()
 	} else {
 		c.Simple(policyNames[s.policy])

@@ -48,7 +48,8 @@ func (r *rule) times() [6]*int64 {
 }
 
 func (s *editor) setRules(all []rule) {
-	if s.hasRules = len(all) > 0; !s.hasRules {
+	s.hasRules = len(all) > 0
+	if !s.hasRules {
 		s.edit.RemoveItem(rulesItem)
 		return
 	}
@@ -169,7 +170,8 @@ func (s *editor) compact(c datatype.Call, key []byte, follow func(*rule) update)
 	kept := rules[:0]
 	for i := range rules {
 		if u := follow(&rules[i]); len(u.samples) > 0 || u.removed != nothing {
-			if u.destination = rules[i].destination; !isLinked(c, key, u.destination) {
+			u.destination = rules[i].destination
+			if !isLinked(c, key, u.destination) {
 				continue
 			}
 			updates = append(datatype.Grow(c, updates, 1, ruleBytes), u)
@@ -184,10 +186,7 @@ func (s *editor) compact(c datatype.Call, key []byte, follow func(*rule) update)
 func apply(c datatype.Call, updates []update) {
 	for _, u := range updates {
 		s := editorOf(c.Edit(u.destination))
-		if u.removed != nothing {
-			s.purge()
-			s.remove(u.removed)
-		}
+		s.remove(u.removed)
 		for _, x := range u.samples {
 			if x.ms >= s.firstKeptMs() && !(u.isClosing && s.ignores(x, keepLast)) {
 				s.put(x, keepLast)

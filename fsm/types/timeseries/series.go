@@ -17,107 +17,37 @@ func chunkName(ms int64) []byte { return binary.BigEndian.AppendUint64(nil, uint
 
 const maxMs = math.MaxInt64
 
-// settings are those that a new sample needs.
-type settings struct {
-	retentionMs int64 // 0: for ever
-	policy      policy
-	ignoredMs   int64
-	ignoredStep float64
-}
-
 // series is a value with its head.
 type series struct {
 	datatype.Value
-	edit datatype.Edit // nil for a read
-	settings
-	hasRules bool
-	closed   int // the number of samples in the chunks before the head
-	coder        // of tail
-	tail     []byte
-
+	head
 	decoded []sample // memory for one chunk
 }
 
-// The head has the numbers of a series, 8 bytes each and little endian, then three bytes, then the newest chunk.
-const (
-	atRetention = 8 * iota
-	atIgnoredMs
-	atIgnoredStep
-	atClosed
-	atLastMs
-	atLastValue
-	atInterval
-	atMantissa
-	atCount
-	atDecimals = atCount + 1
-	atFlags    = atCount + 2 // the policy, and hasRulesFlag
-	atTail     = atCount + 3
-
-	hasRulesFlag = 0x80
-)
-
-// open reads the head of a value that exists.
-func (s *series) open(v datatype.Value) {
-	b, _ := v.Item(headItem)
-	number := func(at int) int64 { return int64(binary.LittleEndian.Uint64(b[at:])) }
-	s.Value, s.tail = v, slices.Clip(b[atTail:])
-	s.retentionMs, s.ignoredMs = number(atRetention), number(atIgnoredMs)
-	s.ignoredStep, s.closed = math.Float64frombits(uint64(number(atIgnoredStep))), int(number(atClosed))
-	s.last = sample{number(atLastMs), math.Float64frombits(uint64(number(atLastValue)))}
-	s.intervalMs, s.mantissa = number(atInterval), number(atMantissa)
-	s.count, s.decimals = int(b[atCount]), uint64(b[atDecimals])
-	s.policy, s.hasRules = policy(b[atFlags]&^hasRulesFlag), b[atFlags]&hasRulesFlag != 0
-}
-
+// opened takes a value that exists.
 func opened(v datatype.Value) *series {
-	s := new(series)
-	s.open(v)
+	s := &series{Value: v}
+	s.read(v)
 	return s
 }
 
-// editor is a series that changes. It has its own copy of the head, and save must follow the changes.
+// editor is a series that changes. save must follow the changes.
 type editor struct {
 	series
-	head [atTail + chunkBytes + maxEncodedBytes]byte
+	edit datatype.Edit
 }
 
 // editorOf also takes a missing value.
 func editorOf(e datatype.Edit) *editor {
-	s := &editor{series: series{Value: e, edit: e}}
+	s := &editor{series{Value: e}, e}
 	if e.Exists() {
-		s.open(e)
+		s.read(e)
 	}
-	s.tail = append(s.head[atTail:atTail], s.tail...)
+	s.own(chunkBytes)
 	return s
 }
 
-func (s *editor) save() {
-	b := &s.head
-	put := func(at int, n int64) { binary.LittleEndian.PutUint64(b[at:], uint64(n)) }
-	put(atRetention, s.retentionMs)
-	put(atIgnoredMs, s.ignoredMs)
-	put(atIgnoredStep, int64(math.Float64bits(s.ignoredStep)))
-	put(atClosed, int64(s.closed))
-	put(atLastMs, s.last.ms)
-	put(atLastValue, int64(math.Float64bits(s.last.value)))
-	put(atInterval, s.intervalMs)
-	put(atMantissa, s.mantissa)
-	b[atCount], b[atDecimals], b[atFlags] = byte(s.count), byte(s.decimals), byte(s.policy)
-	if s.hasRules {
-		b[atFlags] |= hasRulesFlag
-	}
-	s.edit.SetItem(headItem, b[:atTail+len(s.tail)])
-}
-
-func (s *series) isEmpty() bool { return s.count == 0 }
-
-// firstKeptMs returns the earliest time that the retention allows.
-func (s *series) firstKeptMs() int64 {
-	if s.retentionMs == 0 {
-		return 0
-	}
-	return max(s.last.ms-s.retentionMs, 0)
-}
+func (s *editor) save() { s.write(s.edit) }
 
 // The chunks have positions from 0 on. That of the head is chunks().
 
@@ -234,7 +164,8 @@ func search(samples []sample, ms int64) (position int, found bool) {
 
 // push adds a sample that is later than all others. It reports whether it has closed a chunk.
 func (s *editor) push(x sample) (hasClosed bool) {
-	if hasClosed = len(s.tail) >= chunkBytes; hasClosed {
+	hasClosed = len(s.tail) >= chunkBytes
+	if hasClosed {
 		s.edit.SetItem(chunkName(s.last.ms), s.tail)
 		s.closed += s.count
 		s.coder, s.tail = coder{}, s.tail[:0]
@@ -325,6 +256,15 @@ func (s *editor) insertChunk(samples []sample) {
 
 // remove removes the samples of a span, and returns their number.
 func (s *editor) remove(p span) int {
+	p.from = max(p.from, s.firstKeptMs())
+	if p.has(s.last.ms) {
+		s.purge()
+	}
+	return s.cut(p)
+}
+
+// cut is remove, but it also sees the samples that the retention has passed.
+func (s *editor) cut(p span) int {
 	if p.from > p.to {
 		return 0
 	}
@@ -343,4 +283,4 @@ func (s *editor) remove(p span) int {
 }
 
 // purge removes all that the retention has passed. It must precede each change that may lower firstKeptMs.
-func (s *editor) purge() { s.remove(span{0, s.firstKeptMs() - 1}) }
+func (s *editor) purge() { s.cut(span{0, s.firstKeptMs() - 1}) }

@@ -37,14 +37,15 @@ const (
 	ofChunks       = "CHUNK_SIZE and ENCODING shape only DUMP and RDB files."
 	settingsSyntax = "[RETENTION retention:integer] [CHUNK_SIZE size:integer] [DUPLICATE_POLICY policy] " +
 		"[IGNORE max-time:integer max-change:double] "
-	encodingSyntax = "[ENCODING <COMPRESSED | UNCOMPRESSED>] "
-	labelsSyntax   = "[LABELS <label text> ...]"
+	labelsSyntax = "[LABELS <label text> ...]"
+	createSyntax = "[ENCODING <COMPRESSED | UNCOMPRESSED>] " + settingsSyntax + labelsSyntax
 )
 
 func writes() []datatype.Command {
 	write := func(run func(datatype.Call), s command.Spec) datatype.Command {
 		s.Class, s.Since = command.Write, since
-		if s.Flags |= command.FlagWrite; s.Frees == command.Never {
+		s.Flags |= command.FlagWrite
+		if s.Frees == command.Never {
 			s.Flags |= command.FlagDenyOOM
 		}
 		if s.KeySpecs == nil {
@@ -52,22 +53,23 @@ func writes() []datatype.Command {
 		}
 		return datatype.Command{Run: run, Spec: s}
 	}
-	const toLast = "key value:double [TIMESTAMP timestamp] " + encodingSyntax + settingsSyntax + labelsSyntax
+	const toLast = "key value:double [TIMESTAMP timestamp] " + createSyntax
 	bothKeys := []command.KeySpec{{Flags: "RW access update", Index: 1, Last: 1, Step: 1}}
 	return []datatype.Command{
 		write(create, command.Spec{
 			Name: "ts.create", Arity: -2, Categories: command.CategoryFast, Complexity: "O(1)",
-			Syntax:  "key " + encodingSyntax + settingsSyntax + labelsSyntax,
+			Syntax:  "key " + createSyntax,
 			Summary: "Creates an empty time series.", Differences: ofChunks,
 		}),
 		write(alter, command.Spec{
-			Name: "ts.alter", Arity: -2, Complexity: "O(N), N being the number of samples that the retention removes",
-			Syntax:  "key " + settingsSyntax + labelsSyntax,
-			Summary: "Changes the settings or the labels of a time series.",
+			Name: "ts.alter", Arity: -2,
+			Complexity: "O(N), N being the length of the expired part that a longer retention removes",
+			Syntax:     "key " + settingsSyntax + labelsSyntax,
+			Summary:    "Changes the settings or the labels of a time series.",
 		}),
 		write(add, command.Spec{
 			Name: "ts.add", Arity: -4, Complexity: ofSample,
-			Syntax:  "key timestamp value:double [ON_DUPLICATE policy] " + encodingSyntax + settingsSyntax + labelsSyntax,
+			Syntax:  "key timestamp value:double [ON_DUPLICATE policy] " + createSyntax,
 			Summary: "Adds a sample to a time series, which it creates if necessary.",
 		}),
 		write(addMany, command.Spec{
@@ -85,7 +87,7 @@ func writes() []datatype.Command {
 		}),
 		write(del, command.Spec{
 			Name: "ts.del", Arity: 4, Frees: command.Items, Syntax: "key from to",
-			Complexity: "O(log N + M), N being the number of samples and M that of the removed ones",
+			Complexity: ofSpan,
 			Summary:    "Removes the samples between two times.",
 		}),
 		write(createRule, command.Spec{
@@ -101,7 +103,10 @@ func writes() []datatype.Command {
 	}
 }
 
-const ofRules = "O(R), R being the number of rules of the source"
+const (
+	ofRules = "O(R), R being the number of rules of the source"
+	ofSpan  = "O(log N + M), N being the length of the series, M the length of the range"
+)
 
 func reads() []datatype.Command {
 	read := func(run func(datatype.Call), s command.Spec) datatype.Command {
@@ -114,7 +119,6 @@ func reads() []datatype.Command {
 			"[[ALIGN align] AGGREGATION aggregator duration:integer [BUCKETTIMESTAMP bucket-time] [EMPTY]]"
 		shown   = "[WITHLABELS | SELECTED_LABELS <label ...>] "
 		many    = filters + shown + buckets + " FILTER <filter ...> [GROUPBY label REDUCE reducer]"
-		ofSpan  = "O(log N + M), N being the number of samples and M that of those in the range"
 		ofLabel = "O(K), K being the number of series with the rarest label of the filter"
 		hidden  = "It leaves out the series that the user may not read."
 	)
@@ -146,11 +150,13 @@ func reads() []datatype.Command {
 			Summary: "Returns the last sample of each time series whose labels match.", Differences: hidden,
 		}),
 		read(forwardMany, command.Spec{
-			Name: "ts.mrange", Arity: -5, Complexity: ofLabel + ", and TS.RANGE for each that matches", Syntax: many,
+			Name: "ts.mrange", Arity: -5, Complexity: ofLabel + "; and O(M), M being the length of the ranges",
+			Syntax:  many,
 			Summary: "Returns a range of each time series whose labels match.", Differences: hidden,
 		}),
 		read(backwardMany, command.Spec{
-			Name: "ts.mrevrange", Arity: -5, Complexity: ofLabel + ", and TS.RANGE for each that matches", Syntax: many,
+			Name: "ts.mrevrange", Arity: -5, Complexity: ofLabel + "; and O(M), M being the length of the ranges",
+			Syntax:  many,
 			Summary: "Returns a range of each time series whose labels match, the latest first.", Differences: hidden,
 		}),
 	}

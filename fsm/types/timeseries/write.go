@@ -1,6 +1,7 @@
 package timeseries
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -49,9 +50,11 @@ func alter(c datatype.Call) {
 	}
 	d.isUncompressed = isUncompressed // it never changes
 	d.save(s.edit)
-	s.purge()
+	if settings.retentionMs == 0 || settings.retentionMs > s.retentionMs {
+		s.purge()
+	}
 	s.settings = settings
-	s.purge()
+	s.trim()
 	s.save()
 	c.OK()
 }
@@ -79,12 +82,6 @@ func parseTime(c datatype.Call, arg []byte) (ms int64, errText string) {
 	default:
 		return ms, ""
 	}
-}
-
-// ignores reports whether a sample is too close to the last one.
-func (s *series) ignores(x sample, p policy) bool {
-	return p == keepLast && !s.isEmpty() && x.ms >= s.last.ms && x.ms-s.last.ms <= s.ignoredMs &&
-		math.Abs(x.value-s.last.value) <= s.ignoredStep
 }
 
 // add stores a sample, and replies. It ends the edit. fed has the arguments for the feed; nil: those of the client.
@@ -131,18 +128,34 @@ func add(c datatype.Call) {
 	c.RefuseIf(errText != "", errText)
 	e, ok := c.TryEdit(args[1])
 	c.RefuseIf(!ok, errOtherType)
-	s, options := editorOf(e), arguments{c, args[4:]}
-	p := s.policy
-	if !e.Exists() {
-		s.begin(options)
-	} else if option, found := options.after("on_duplicate"); found {
-		p = option.policy()
-	}
 	var fed [][]byte
 	if isNow(args[2]) {
 		fed = withTime(c, args[1:], 1, 2, x.ms)
 	}
-	s.add(c, args[1], x, p, fed)
+	options, p := arguments{c, args[4:]}, noPolicy
+	if !e.Exists() {
+		s := editorOf(e)
+		s.begin(options)
+		s.add(c, args[1], x, s.policy, fed)
+		return
+	}
+	if option, found := options.after("on_duplicate"); found {
+		p = option.policy()
+	}
+	addToExisting(c, e, args[1], x, p, fed)
+}
+
+// addToExisting is editor.add, but noPolicy stands for that of the series.
+func addToExisting(c datatype.Call, e datatype.Edit, key []byte, x sample, p policy, fed [][]byte) {
+	if !addToHead(e, x) {
+		s := editorOf(e)
+		s.add(c, key, x, cmp.Or(p, s.policy), fed)
+		return
+	}
+	if fed != nil {
+		c.Propagate(fed)
+	}
+	c.Int(x.ms)
 }
 
 // addMany gives each sample to the feed by itself, and only if it was stored.
@@ -165,8 +178,7 @@ func addMany(c datatype.Call) {
 			part = withTime(c, part, 1, 2, x.ms)
 		}
 		e.SetEvent("ts.add")
-		s := editorOf(e)
-		s.add(c, part[0], x, s.policy, part)
+		addToExisting(c, e, part[0], x, noPolicy, part)
 	}
 }
 
@@ -211,7 +223,6 @@ func del(c datatype.Call) {
 		c.Int(0)
 		return
 	}
-	s.purge()
 	p.to = min(p.to, lastMs)
 	c.Int(int64(s.remove(p)))
 	updates := s.compact(c, key, func(r *rule) update { return r.removed(&s.series, p, lastMs) })
