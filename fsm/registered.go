@@ -118,6 +118,12 @@ func (c *registeredCall) Edit(key []byte) datatype.Edit {
 	return c.beginEdit(c.edit(key))
 }
 
+func (c *registeredCall) TryEdit(key []byte) (_ datatype.Edit, ok bool) {
+	c.edited.finish()
+	c.edited.open(c.edit(key), c.dataType)
+	return &c.edited, !c.edited.Exists() || c.edited.Kind == c.dataType.Kind
+}
+
 func (c *registeredCall) Replace(key []byte) datatype.Edit {
 	c.edited.finish()
 	return c.beginEdit(c.editKey(key))
@@ -130,15 +136,28 @@ func (c *registeredCall) beginEdit(e edit) datatype.Edit {
 }
 
 func (c *registeredCall) Propagate(args [][]byte) { c.propagate(c.spec.Name, args) }
+func (c *registeredCall) DateMs() int64           { return c.store.Date() }
+func (c *registeredCall) Set(length int)          { c.setHeader(length) }
+
+// renamedRegistered is called after a key has got a new name.
+func (c *call) renamedRegistered(kind keyspace.Kind, from, to []byte) {
+	if !kind.IsRegistered() {
+		return
+	}
+	if t := registry.OfKind(kind); t.Renamed != nil {
+		registeredHandler(t, func(r datatype.Call) { t.Renamed(r, from, to) })(c)
+	}
+}
 
 // registeredValue implements datatype.Edit. For a read, only Record and call of the edit are set.
 type registeredValue struct {
 	edit
 	dataType   *datatype.Type
 	hasChanged bool
-	event      string // empty: the usual one
-	isRestored bool   // RESTORE builds it, so it has no key yet
-	itemKey    []byte // memory for keyOf
+	event      string   // empty: the usual one
+	isRestored bool     // RESTORE builds it, so it has no key yet
+	itemKey    []byte   // memory for keyOf
+	shortKey   [16]byte // its first memory
 }
 
 func (v *registeredValue) open(e edit, t *datatype.Type) {
@@ -160,6 +179,9 @@ func (v *registeredValue) isEmpty() bool {
 	return len(v.Short) == 0 && v.Len() == 0 && (v.Record.Items == nil || v.Record.Items.Len() == 0)
 }
 
+// Exists saves the copy that the method of the record would make.
+func (v *registeredValue) Exists() bool { return v.Kind != keyspace.Missing }
+
 func (v *registeredValue) Clear() {
 	v.ClearValue()
 	v.hasChanged = true
@@ -167,6 +189,7 @@ func (v *registeredValue) Clear() {
 
 func (v *registeredValue) RemoveExpiry()        { v.ExpireAt = 0 }
 func (v *registeredValue) SetEvent(name string) { v.event = name }
+func (v *registeredValue) MemoryBytes() int64   { return v.ValueBytes() }
 func (v *registeredValue) Count(steps int)      { v.call.count(steps) }
 func (v *registeredValue) Allocate(bytes int)   { v.call.countMemory(bytes) }
 
@@ -310,6 +333,9 @@ func (v *registeredValue) extend(length int) {
 
 // keyOf returns the key of an item. The items of a stream begin with a tag, and these all have 0.
 func (v *registeredValue) keyOf(name []byte) []byte {
+	if v.itemKey == nil {
+		v.itemKey = v.shortKey[:]
+	}
 	if len(name) >= cap(v.itemKey) {
 		v.call.countMemory(2 * len(name))
 	}
@@ -318,10 +344,11 @@ func (v *registeredValue) keyOf(name []byte) []byte {
 }
 
 func (v *registeredValue) items() keyspace.Items {
-	if v.HasBytes() || !v.Exists() {
-		return v.call.store.space.Items(&keyspace.Record{Kind: v.dataType.Kind})
+	r := &v.Record
+	if r.HasBytes() || r.Kind == keyspace.Missing {
+		r = &keyspace.Record{Kind: v.dataType.Kind}
 	}
-	return v.call.store.space.Items(&v.Record)
+	return v.call.store.space.Items(r)
 }
 
 func (v *registeredValue) editItems() *keyspace.Items {
@@ -345,6 +372,13 @@ func (v *registeredValue) Items(from, to int) iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
 		items := v.items()
 		items.Between(from, to, func(item *keyspace.Record) bool { return yield(item.Key[1:], v.call.bytes(item)) })
+	}
+}
+
+func (v *registeredValue) Backwards(from, to int) iter.Seq2[[]byte, []byte] {
+	return func(yield func(name, value []byte) bool) {
+		items := v.items()
+		items.Backwards(from, to, func(item *keyspace.Record) bool { return yield(item.Key[1:], v.call.bytes(item)) })
 	}
 }
 
