@@ -106,7 +106,7 @@ func (t *trial) besideVectorSets(d *dataset, quantization string) {
 		for ef, theirs := float64(neighbours), 0.0; theirs < recall && ef < maxEF && t.err == nil; ef *= 1.25 {
 			options := []string{"EF", strconv.Itoa(int(ef))}
 			if percent < 100 {
-				options = append(options, "FILTER", fmt.Sprint(".n < ", percent), "FILTER-EF", "0")
+				options = append(options, "FILTER", fmt.Sprint(".n < ", percent), "FILTER-EF", "1000000")
 			}
 			similar = func(i int) []string {
 				return append([]string{"VSIM", "v", "FP32", blobOf(d.queries[i])}, options...)

@@ -35,21 +35,21 @@ func dump(c *call) {
 	var w rdb.Writer
 	w.Grow(min(size, c.store.maxReplyBytes)) // a growing buffer would need three times the memory
 	if r.Kind == keyspace.Stream {
-		w.UseBacklen(c.store.dumpBacklen())
+		w.UseBacklen(c.store.reportedDialect().Backlen())
 	}
 	w.OmitLinks()
 	c.dumpValue(&w, &r)
 	c.bulk(w.Payload())
 }
 
-// dumpBacklen returns the form of the Redis that clients take this node for. They will pass a payload to such a server.
-func (s *executor) dumpBacklen() rdb.Backlen {
+// reportedDialect returns that of the Redis that clients take this node for. They will pass a payload to such a server.
+func (s *executor) reportedDialect() rdb.Dialect {
 	version := script.RedisVersion
 	if s.redisVersion != nil {
 		version = s.redisVersion()
 	}
 	dialect, _ := rdb.DialectFor("redis-" + version) // an older one has the default form too
-	return dialect.Backlen()
+	return dialect
 }
 
 // extraPayloadBytes returns by how much a payload may be longer than its value. A listpack of a stream has the length

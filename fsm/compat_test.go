@@ -808,8 +808,8 @@ func within(tolerance int64) func(args [][]byte, redis, ours []byte) bool {
 // sameButTimes compares replies about streams, in which some numbers are times in milliseconds. All
 // other numbers must be equal. A pending entry has its time directly before its number of deliveries.
 func sameButTimes(_ [][]byte, redis, ours []byte) bool {
-	if !bytes.Contains(redis, []byte("idmp-duration")) {
-		ours = withoutIDMPInfo(ours)
+	if !bytes.Contains(ours, []byte("idmp-duration")) { // the store reports an older version
+		redis = withoutIDMPInfo(redis)
 	}
 	r, o := bytes.Split(redis, []byte("\r\n")), bytes.Split(ours, []byte("\r\n"))
 	if len(r) != len(o) {

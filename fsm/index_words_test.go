@@ -159,7 +159,6 @@ func TestRepliesOfExplainAndSynonyms(t *testing.T) {
 		"FT.EXPLAIN j *":                      "-j: no such index\r\n",
 		"FT.SYNDUMP i":                        "*0\r\n",
 		"FT.SYNUPDATE j g a":                  "-j: no such index\r\n",
-		"FT.SYNADD i a b":                     "-No longer supported, use FT.SYNUPDATE\r\n",
 	} {
 		if got := applyAlone(s, commandsOf(line)...); got != want {
 			t.Errorf("%s: got %q, want %q", line, got, want)

@@ -287,11 +287,17 @@ func (d *idmp) producerCount() (n int) {
 	return n
 }
 
-// idmpInfoPairs is the number of pairs that idmpInfo replies.
+// idmpInfoPairs is the number of pairs that replyInfo replies.
 const idmpInfoPairs = 6
 
-func (c *call) idmpInfo(s *stream) {
-	d := c.idmpOf(s)
+// isShown reports whether XINFO STREAM has these pairs. Clients for servers before Redis 8.6 may fail on them.
+func (d *idmp) isShown() bool {
+	dialect := d.c.store.reportedDialect()
+	return d.isStored || dialect == rdb.Redis86 || dialect == rdb.Redis88IDMP
+}
+
+func (d *idmp) replyInfo() {
+	c, s := d.c, d.s
 	c.named("idmp-duration").int(int64(d.durationSeconds))
 	c.named("idmp-maxsize").int(int64(d.maxSize))
 	c.named("pids-tracked").int(int64(d.producerCount()))

@@ -172,7 +172,8 @@ func xinfoStream(c *call) {
 	}
 	node := c.store.streamNode()
 	nodes := int64((s.entries + node - 1) / node)
-	c.mapHeader(9 + idmpInfoPairs + countPresent(!full))
+	d := c.idmpOf(s)
+	c.mapHeader(9 + idmpInfoPairs*countPresent(d.isShown()) + countPresent(!full))
 	c.named("length").int(int64(s.entries))
 	c.named("radix-tree-keys").int(nodes)
 	c.named("radix-tree-nodes").int(nodes + 1)
@@ -180,7 +181,9 @@ func xinfoStream(c *call) {
 	c.named("max-deleted-entry-id").id(s.deleted)
 	c.named("entries-added").int(int64(s.added))
 	c.named("recorded-first-entry-id").id(s.first())
-	c.idmpInfo(s)
+	if d.isShown() {
+		d.replyInfo()
+	}
 	if full {
 		c.named("entries").entriesBetween(s, 0, c.upTo(0, s.entries, count))
 		c.fullGroups(s, count)

@@ -217,7 +217,7 @@ func TestStreamsReplyLikeSimplerCode(t *testing.T) {
 		for step := range 80 {
 			c := commandIn(0, randomWords(rng, pickOf(rng, lines...), func() int { return rng.IntN(1 + step*n/80) })...)
 			entry := entryOf(int64(1000+step), 1, c)
-			sum.Write(withoutIDMPInfo(s.ApplyBatch(s.Index()+1, entry, []Command{c}, nil).Replies))
+			sum.Write(s.ApplyBatch(s.Index()+1, entry, []Command{c}, nil).Replies)
 			effects.follow(s, entry)
 		}
 		if !bytes.Contains(want, fmt.Appendf(nil, "seed %d %016x\n", seed, sum.Sum64())) {

@@ -205,7 +205,7 @@ const quotedBytes = 128
 // Redis, it quotes arguments until they have 128 bytes.
 func UnknownCommand(args [][]byte) string {
 	switch name := strings.ToUpper(quote(args[0], quotedBytes)); name {
-	case "FT.ADD", "FT.SAFEADD", "FT.GET", "FT._RESTOREIFNX", "FT.DEBUG", "FT._DEBUG", "_FT.DEBUG",
+	case "FT.ADD", "FT.SAFEADD", "FT.GET", "FT.SYNADD", "FT._RESTOREIFNX", "FT.DEBUG", "FT._DEBUG", "_FT.DEBUG",
 		"_FT.CONFIG", "SEARCH.CLUSTERINFO", "SEARCH.CLUSTERREFRESH", "SEARCH.CLUSTERSET":
 		return "ERR redoubt does not support " + name // "unknown" would read as if search were missing
 	}

@@ -32,7 +32,7 @@ func TestRefusedSynonymsAreADifference(t *testing.T) {
 		t.Fatal(err)
 	}
 	d = d.WithSynonyms([]schema.Synonym{{Word: "a", Group: "g"}})
-	l := &loader{target: &target{}}
+	l := &loader{target: &target{link: link{process: &process{}}}}
 	replies := []resp.Value{{Type: '+', Str: "OK"}, {Type: '-', Str: resp.ErrLevel}}
 	l.verifyIndex(d, []outline{outlineOf(d)}, createIndex(d), replies)
 	if got := fmt.Sprint(l.differences); !strings.Contains(got, "FT.SYNUPDATE: "+resp.ErrLevel) {

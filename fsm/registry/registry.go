@@ -44,6 +44,7 @@ func families() (all []command.Family) {
 			} else { // also CF.COMPACT, which Redis has in @read although it changes its key
 				c.Categories |= command.CategoryWrite
 			}
+			c.Level = t.Level
 			f.Rows = append(f.Rows, &c.Spec)
 		}
 		all = append(all, f)

@@ -17,20 +17,20 @@ func spellingCommands() []Command {
 	const ofWords = "O(W log N), W being the number of words and N the size of the dictionary"
 	return []Command{
 		{Run: func(c Call) { changeDictionary(c, true) }, Spec: command.Spec{
-			Name: "ft.dictadd", Arity: -3, Class: command.Write, Flags: writeFlags,
+			Name: "ft.dictadd", Arity: -3, Level: 7, Class: command.Write, Flags: writeFlags,
 			Complexity: ofWords, Syntax: "name word ...", Summary: "Adds words to a dictionary.",
 		}},
 		{Run: func(c Call) { changeDictionary(c, false) }, Spec: command.Spec{
-			Name: "ft.dictdel", Arity: -3, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
+			Name: "ft.dictdel", Arity: -3, Level: 7, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
 			Complexity: ofWords, Syntax: "name word ...", Summary: "Removes words from a dictionary.",
 		}},
 		{Run: dumpDictionary, Spec: command.Spec{
-			Name: "ft.dictdump", Arity: 2, Class: command.Read, Flags: readFlags,
+			Name: "ft.dictdump", Arity: 2, Level: 7, Class: command.Read, Flags: readFlags,
 			Complexity: "O(N), N being the size of the dictionary", Syntax: "name",
 			Summary: "Returns the words of a dictionary.",
 		}},
 		{Run: spellCheck, Spec: command.Spec{
-			Name: "ft.spellcheck", Arity: -3, Class: command.Read, Flags: readFlags,
+			Name: "ft.spellcheck", Arity: -3, Level: 7, Class: command.Read, Flags: readFlags,
 			Complexity: "O(W*N), W being the number of words of the query and N the size of the index and dictionaries",
 			Syntax:     "index query [DISTANCE one] [TERMS <INCLUDE | EXCLUDE> name] [DIALECT dialect:integer]",
 			Summary:    "Suggests similar words for those words of a query that no document has.",

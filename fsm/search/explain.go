@@ -14,12 +14,12 @@ func explainCommands() []Command {
 	)
 	return []Command{
 		{Run: func(c Call) { c.Bulk(explained(c)) }, Spec: command.Spec{
-			Name: "ft.explain", Arity: -3, Class: command.Read, Flags: readFlags,
+			Name: "ft.explain", Arity: -3, Level: 7, Class: command.Read, Flags: readFlags,
 			Complexity: ofQuery, Syntax: syntax, Summary: "Returns the tree of a query.",
 			Differences: "The parts are in the order of the query. Options such as FILTER and INKEYS are not shown.",
 		}},
 		{Run: explainInLines, Spec: command.Spec{
-			Name: "ft.explaincli", Arity: -3, Class: command.Read, Flags: readFlags,
+			Name: "ft.explaincli", Arity: -3, Level: 7, Class: command.Read, Flags: readFlags,
 			Complexity: ofQuery, Syntax: syntax, Summary: "Returns the lines of FT.EXPLAIN.",
 		}},
 	}

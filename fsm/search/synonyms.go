@@ -11,20 +11,15 @@ import (
 func synonymCommands() []Command {
 	return []Command{
 		{Run: updateSynonyms, Spec: command.Spec{
-			Name: "ft.synupdate", Arity: -4, Class: command.Write, Flags: writeFlags,
+			Name: "ft.synupdate", Arity: -4, Level: 7, Class: command.Write, Flags: writeFlags,
 			Complexity: "O(N), N being the number of words", Syntax: "index synonym-group [SKIPINITIALSCAN] word ...",
 			Summary:     "Adds words to a group of synonyms.",
 			Differences: "Synonyms apply to all documents at once, also with SKIPINITIALSCAN.",
 		}},
 		{Run: dumpSynonyms, Spec: command.Spec{
-			Name: "ft.syndump", Arity: 2, Class: command.Read, Flags: readFlags,
+			Name: "ft.syndump", Arity: 2, Level: 7, Class: command.Read, Flags: readFlags,
 			Complexity: "O(N), N being the number of synonyms of the index", Syntax: "index",
 			Summary: "Returns the groups of each synonym.",
-		}},
-		{Run: func(c Call) { c.Refuse("No longer supported, use FT.SYNUPDATE") }, Spec: command.Spec{
-			Name: "ft.synadd", Arity: -3, Class: command.Read, Flags: readFlags,
-			Complexity: "O(1)", Syntax: "index word ...", Summary: "Is refused, as in Redis.",
-			DeprecatedSince: since, ReplacedBy: "FT.SYNUPDATE",
 		}},
 	}
 }

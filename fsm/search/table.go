@@ -165,7 +165,7 @@ func queryCommands() []Command {
 				"has all rows. The reducers HLL, HLL_SUM and COLLECT and the function matched_terms are refused.",
 		}},
 		{Run: hybrid, Spec: command.Spec{
-			Name: "ft.hybrid", Arity: -7, Class: command.Read, Flags: readFlags, Complexity: ofQuery,
+			Name: "ft.hybrid", Arity: -7, Level: 7, Class: command.Read, Flags: readFlags, Complexity: ofQuery,
 			Categories: command.CategoryRead,
 			Syntax: "index SEARCH query [SCORER scorer] [YIELD_SCORE_AS name] VSIM property vector-param " +
 				"[KNN two K count:integer | RANGE two RADIUS radius:double] [FILTER query] [YIELD_SCORE_AS name] " +
@@ -178,7 +178,7 @@ func queryCommands() []Command {
 				"WITHCURSOR is refused.",
 		}},
 		{Run: runProfile, Spec: command.Spec{
-			Name: "ft.profile", Arity: -5, Class: command.Read, Flags: readFlags,
+			Name: "ft.profile", Arity: -5, Level: 7, Class: command.Read, Flags: readFlags,
 			Complexity: "That of the query, and of each of its parts alone", Categories: command.CategoryRead,
 			Syntax:  "index <SEARCH | AGGREGATE | HYBRID> [LIMITED] QUERY query",
 			Summary: "Runs a query, and says where its work went.",
