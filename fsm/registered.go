@@ -99,6 +99,9 @@ func (c *registeredCall) TryRead(key []byte) datatype.Value {
 	return c.valueOf(r)
 }
 
+func (c *registeredCall) Random() uint64 { return c.random() }
+func (c *registeredCall) NullArray()     { c.nullArray() }
+
 func (c *registeredCall) refuseOtherType(r *keyspace.Record) {
 	c.RefuseIf(r.Exists() && r.Kind != c.dataType.Kind, resp.ErrWrongType)
 }
@@ -181,6 +184,12 @@ func (v *registeredValue) HasRoom(steps, bytes int) bool {
 		roomBytes = min(roomBytes, -s.excessBytes())
 	}
 	return int64(bytes) <= roomBytes/share && int64(steps) <= s.meter.steps/share
+}
+
+func (v *registeredValue) CanAfford(steps, bytes int) bool {
+	const share = 2 // the rest of the command needs room, too
+	s := v.call.store
+	return int64(bytes) <= s.maxEffectsBytes()/share && (!s.meter.isOn || int64(steps) <= s.meter.steps/share)
 }
 
 // beginChange gives a missing value its form. Each value begins here, also that of RESTORE.

@@ -11,6 +11,9 @@ type Call interface {
 	Read(key []byte) Value
 	// TryRead is Read, but takes a key of another type for missing.
 	TryRead(key []byte) Value
+	// Random returns a number that follows from the log entry. A write that uses it must call Propagate.
+	Random() uint64
+	NullArray()
 	// Edit is Read for a change. The engine stores the value when the command ends, if it has changed. It removes the
 	// key if the value is empty then. A second Edit stores the first one, and makes all earlier values invalid. So does
 	// a change for a value that Read has returned for the same key. The keyspace event is the name of the command.
@@ -73,6 +76,9 @@ type Value interface {
 	Bytes(from, to int) []byte
 	// Chunks returns them in parts, without a copy.
 	Chunks(from, to int) iter.Seq[[]byte]
+
+	// CanAfford reports whether the limits allow so much more work and memory. It is for what Save can leave out.
+	CanAfford(steps, bytes int) bool
 
 	Item(name []byte) (value []byte, found bool)
 	// Rank returns the number of items before a name.

@@ -22,6 +22,9 @@ func ModuleBytes(write func(*ModuleWriter)) int {
 	return w.bytes
 }
 
+// OnlyCounts reports whether w is that of ModuleBytes. Then a number may stand in for any other.
+func (w *ModuleWriter) OnlyCounts() bool { return w.out == nil }
+
 // begin counts a part, and writes its type. It returns false if w only counts.
 func (w *ModuleWriter) begin(part uint64, textBytes int) bool {
 	w.bytes += maxPartHeadBytes + textBytes
