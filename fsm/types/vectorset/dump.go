@@ -1,0 +1,174 @@
+package vectorset
+
+import (
+	"encoding/binary"
+	"math"
+
+	"redoubt/fsm/datatype"
+	"redoubt/fsm/murmur"
+	"redoubt/fsm/rdb"
+)
+
+// The RDB form has the dimensions, the number of elements, the quantization with M, and flags. The dimensions before
+// REDUCE and its matrix may follow. Each element has its name, perhaps attributes, its code, and a list of numbers. The
+// last of these has the length and the peak, and the others are its place in the graph.
+//
+// Without a graph the list has only its last number. Redis refuses such a short list.
+const (
+	rdbVersion = 0
+
+	hasMatrix     = 1
+	hasAttributes = 2
+)
+
+// appendMatrixRow appends the float32s of a row.
+func (f format) appendMatrixRow(dst []byte, row int) []byte {
+	weights := f.weights()
+	for column := range f.inputDimensions {
+		dst = appendFloat(dst, weights[sideOf(row, column)])
+	}
+	return dst
+}
+
+func (s set) saveHead(w *rdb.ModuleWriter) {
+	w.Unsigned(uint64(s.dimensions))
+	w.Unsigned(uint64(s.count(elementItem)))
+	w.Unsigned(uint64(s.m)<<8 | uint64(s.quantization))
+	if s.inputDimensions == 0 {
+		w.Unsigned(hasAttributes)
+		return
+	}
+	w.Unsigned(hasAttributes | hasMatrix)
+	w.Unsigned(uint64(s.inputDimensions))
+	w.Chunks(4*s.dimensions*s.inputDimensions, func(yield func([]byte) bool) {
+		s.Allocate(4 * s.inputDimensions)
+		memory := make([]byte, 0, 4*s.inputDimensions)
+		for row := 0; row < s.dimensions && yield(s.appendMatrixRow(memory, row)); row++ {
+		}
+	})
+}
+
+func save(v datatype.Value, w *rdb.ModuleWriter) {
+	// On average a node is in 4/3 layers, and has twice its new links. The count takes 10 bytes for each number, and a
+	// link has at most 6.
+	const countedNumbers = 2 * newLinks
+	s := open(v)
+	s.saveHead(w)
+	var g *graph
+	var numbers []uint64
+	isLinked, rank := s.canLink(), 0
+	if isLinked && w.OnlyCounts() {
+		numbers = make([]uint64, countedNumbers)
+	} else if isLinked {
+		g = newGraph(s)
+	}
+	for name, id := range s.Items(s.span(elementItem)) {
+		w.Text(name[1:])
+		attributes, _ := s.attributes(idOf(id))
+		w.Text(attributes)
+		p, _ := s.point(idOf(id))
+		w.Text(p.code)
+		if g != nil {
+			numbers = g.appendLinks(numbers[:0], rank, s.m)
+		}
+		w.Unsigned(uint64(len(numbers) + 1))
+		for _, n := range numbers {
+			w.Unsigned(n)
+		}
+		w.Unsigned(uint64(math.Float32bits(p.peak))<<32 | uint64(math.Float32bits(p.length)))
+		rank++
+	}
+}
+
+// saved reads the RDB form.
+type saved struct {
+	*rdb.ModuleReader
+	format
+	m           int
+	size, flags uint64
+}
+
+func readHead(r *rdb.ModuleReader) saved {
+	s := saved{ModuleReader: r}
+	bounded := func() int {
+		n := r.Unsigned()
+		r.Require(n > 0 && n <= maxMatrixCells)
+		return int(n)
+	}
+	r.Require(r.Version == rdbVersion)
+	s.dimensions, s.size = bounded(), r.Unsigned()
+	config := r.Unsigned()
+	s.quantization, s.m, s.flags = quantization(config), int(config>>8), r.Unsigned()
+	if s.m == 0 { // from before Redis had the option
+		s.m = defaultM
+	}
+	if s.flags&hasMatrix != 0 {
+		s.inputDimensions = bounded()
+	}
+	r.Require(s.size > 0 && s.fits() && s.quantization <= signBits && s.m >= minM && s.m <= maxM &&
+		s.flags <= hasMatrix|hasAttributes)
+	if s.flags&hasMatrix != 0 {
+		s.checkMatrix()
+	}
+	return s
+}
+
+// checkMatrix accepts only the matrix that project has.
+func (s saved) checkMatrix() {
+	cell, weights := 0, s.weights()
+	length := s.Chunks(func(chunk []byte) {
+		for i := range len(chunk) / 4 {
+			s.Require(floatAt(chunk, i) == weights[sideOf(cell/s.inputDimensions, cell%s.inputDimensions)])
+			cell++
+		}
+	})
+	s.Require(length == 4*s.dimensions*s.inputDimensions)
+}
+
+func (s saved) next() (element, attributes []byte, p point, isLinked bool) {
+	element = s.Text()
+	if s.flags&hasAttributes != 0 {
+		attributes = s.Text()
+	}
+	p.code = s.Text()
+	numbers, last := s.Unsigned(), uint64(0)
+	s.Require(len(p.code) == s.codeBytes() && numbers > 0)
+	for range numbers {
+		last = s.Unsigned()
+	}
+	p.length = math.Float32frombits(uint32(last))
+	if s.quantization == q8 { // otherwise Redis writes whatever its memory had
+		p.peak = math.Float32frombits(uint32(last >> 32))
+	}
+	return element, attributes, p, numbers > 1
+}
+
+func load(r *rdb.ModuleReader, e datatype.Edit) {
+	s := readHead(r)
+	target := editorOf(e, set{Value: e, format: s.format, m: s.m})
+	for range s.size {
+		element, attributes, p, _ := s.next()
+		id, isNew := target.put(element, p)
+		r.Require(isNew)
+		if len(attributes) > 0 {
+			setAttributes(e, id, attributes)
+		}
+	}
+	for target.index.IsDraining() {
+		target.drainOnce()
+	}
+}
+
+// content leaves out the graph. It adds hashes up, because the order in Redis depends on the history of the value.
+func content(r *rdb.ModuleReader, _ func([]byte)) (header []byte) {
+	s, sum := readHead(r), uint64(0)
+	for range s.size {
+		element, attributes, p, _ := s.next()
+		hash := uint64(0)
+		for _, part := range [][]byte{element, attributes, p.code, appendFloat(appendFloat(nil, p.length), p.peak)} {
+			hash = murmur.Sum64(part, hash)
+		}
+		sum += hash
+	}
+	return binary.LittleEndian.AppendUint64(set{format: s.format, m: s.m}.head(), sum)
+}
