@@ -257,7 +257,6 @@ var unknownCommands = strings.Fields(`
 var newerCommands = strings.Fields(`
 	arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop
 	arring arscan arseek arset
-	vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
 	clusterscan increx trimslots xcfgset xidmprecord xnack client|capa client|import-source script|show
 	cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots cluster|migration
 	cluster|slot-stats cluster|syncslots

@@ -14,6 +14,7 @@ import (
 	"redoubt/fsm/types/suggest"
 	"redoubt/fsm/types/tdigest"
 	"redoubt/fsm/types/topk"
+	"redoubt/fsm/types/vectorset"
 )
 
 // Types has one line for each type. The caller must not change it.
@@ -25,6 +26,7 @@ var Types = []*datatype.Type{
 	tdigest.Type(),
 	json.Type(),
 	suggest.Type(),
+	vectorset.Type(),
 }
 
 // Commands has all commands.

@@ -35,7 +35,7 @@ var makers = map[string]maker{
 		"[s", "**", "[z-a]*", `\`, "[]", "*}"),
 
 	"value": stored, "arg": stored, "numkeys": repeats, "numfields": repeats, "numids": repeats,
-	"ifeq-value": stored, "ifne-value": stored, "ifdeq-digest": digest, "ifdne-digest": digest,
+	"numvalues": repeats, "ifeq-value": stored, "ifne-value": stored, "ifdeq-digest": digest, "ifdne-digest": digest,
 	"element": member, "pivot": member, "field": member, "member": member, "member1": member, "member2": member,
 
 	"channel": oneOf("news", "news.1"), "shardchannel": (*Generator).anyKey, "message": oneOf("hello", ""),
