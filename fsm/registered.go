@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
+	"math"
 
 	"redoubt/fsm/datatype"
 	"redoubt/fsm/keyspace"
@@ -187,9 +188,14 @@ func (v *registeredValue) HasRoom(steps, bytes int) bool {
 }
 
 func (v *registeredValue) CanAfford(steps, bytes int) bool {
-	const share = 2 // the rest of the command needs room, too
-	s := v.call.store
-	return int64(bytes) <= s.maxEffectsBytes()/share && (!s.meter.isOn || int64(steps) <= s.meter.steps/share)
+	const writeShare, memoryShare = 40, 2 // all other writes wait for a write
+	s, maxSteps := v.call.store, int64(math.MaxInt64)
+	if s.guard.mayRefuse {
+		maxSteps = s.maxSteps() / writeShare
+	} else if s.meter.isOn { // not the steps that are left, because the first attempt of a read has few
+		maxSteps = s.maxSteps()
+	}
+	return int64(steps) <= maxSteps && int64(bytes) <= s.maxEffectsBytes()/memoryShare
 }
 
 // beginChange gives a missing value its form. Each value begins here, also that of RESTORE.
