@@ -178,6 +178,11 @@ func (t *target) checkRoom(s *snapshot) error {
 	if err := t.needsDatabase(s.highestDB); err != nil {
 		return err
 	}
+	if !t.info.isRedoubt() {
+		if err := s.checkForRedis(); err != nil {
+			return err
+		}
+	}
 	now, err := t.askInfo()
 	least := s.bytes
 	if !now.isRedoubt() { // Redis stores numbers in fewer bytes

@@ -34,10 +34,20 @@ func Export(ctx context.Context, o Options, w io.Writer) error {
 		return refuse("the cluster has functions or indexes that the server of --for cannot load: " +
 			"remove them, or name another server")
 	}
+	unsuited, err := s.describeUnsuited()
+	if err != nil {
+		return err
+	}
+	if unsuited != "" && o.Dialect != nil {
+		return refuse("%s", unsuited)
+	}
 	if _, err := io.Copy(w, whole); err != nil {
 		return err
 	}
 	p.say("exported %s, %s, %.1f s", humanize.Count(s.keys, "key"), megabytes(whole.Size()), p.since(began).Seconds())
+	if unsuited != "" {
+		p.say("%s", unsuited)
+	}
 	if s.atBorder.count > 0 {
 		p.say("%s", describeBorder(s))
 	}

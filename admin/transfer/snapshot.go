@@ -25,6 +25,8 @@ type snapshot struct {
 	// atBorder has the keys whose values do not suit all servers. They have the form backlen.
 	atBorder names
 	backlen  rdb.Backlen
+	// mayNotSuitRedis: see describeUnsuited.
+	mayNotSuitRedis bool
 	// isStandby: the file is from a target of Follow, so its expiries are delayed.
 	isStandby bool
 	// isPreamble: the file may be an AOF. Its commands begin at end.
@@ -120,6 +122,7 @@ func describeLacking(lacking []string) string {
 func (s *snapshot) add(e *rdb.Entry) error {
 	c, _, err := contentOf(e.Value, 1)
 	s.keys++
+	s.mayNotSuitRedis = s.mayNotSuitRedis || typeToCheck(e.Value) != nil
 	s.isStandby = s.isStandby || e.DB == 0 && string(e.Key) == FollowKey
 	s.highestDB = max(s.highestDB, e.DB)
 	s.bytes += int64(len(e.Key)) + c.bytes
