@@ -325,7 +325,7 @@ func (o *observer) computePropagated(compute func(c *call)) {
 			o.failed(nil, cause)
 		}
 	}()
-	compute(&call{store: own, now: own.now})
+	compute(&call{store: own, now: own.now, isForFeed: true})
 }
 
 // changed records a change that a command has made. Only its first change carries the plain

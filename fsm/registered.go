@@ -190,12 +190,15 @@ func (v *registeredValue) HasRoom(steps, bytes int) bool {
 func (v *registeredValue) CanAfford(steps, bytes int) bool {
 	const writeShare, memoryShare = 40, 2 // all other writes wait for a write
 	s, maxSteps := v.call.store, int64(math.MaxInt64)
-	if s.guard.mayRefuse {
+	if s.guard.mayRefuse || v.call.isForFeed {
 		maxSteps = s.maxSteps() / writeShare
 	} else if s.meter.isOn { // not the steps that are left, because the first attempt of a read has few
 		maxSteps = s.maxSteps()
 	}
-	return int64(steps) <= maxSteps && int64(bytes) <= s.maxEffectsBytes()/memoryShare
+	if int64(steps) > maxSteps || int64(bytes) > s.maxEffectsBytes()/memoryShare {
+		return false
+	}
+	return s.meter.isOn || bytes < askStepBytes || s.room == nil || s.room.fits(bytes) // a meter asks in Allocate
 }
 
 // beginChange gives a missing value its form. Each value begins here, also that of RESTORE.
