@@ -3,6 +3,7 @@ package vectorset
 import (
 	"fmt"
 	"math"
+	"strings"
 
 	"redoubt/fsm/command"
 	"redoubt/fsm/datatype"
@@ -47,10 +48,10 @@ func parseEF(c datatype.Call, arg []byte) int {
 	return integerIn(c, arg, 1, 1_000_000, "ERR invalid EF")
 }
 
-// refuseArity is for the numbers of arguments that the row allows. Redis quotes the name as the client has written it.
+// refuseArity is for the numbers of arguments that the row allows. Redis has these names in capitals.
 func refuseArity(c datatype.Call, isWrong bool) {
 	if isWrong {
-		c.Refuse(resp.WrongArity(string(c.Args()[0])))
+		c.Refuse(resp.WrongArity(strings.ToUpper(string(c.Args()[0]))))
 	}
 }
 

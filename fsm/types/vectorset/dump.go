@@ -172,3 +172,11 @@ func content(r *rdb.ModuleReader, _ func([]byte)) (header []byte) {
 	}
 	return binary.LittleEndian.AppendUint64(set{format: s.format, m: s.m}.head(), sum)
 }
+
+func suitsRedis(r *rdb.ModuleReader) (isLinked bool) {
+	s := readHead(r)
+	for range s.size {
+		_, _, _, isLinked = s.next()
+	}
+	return isLinked
+}

@@ -12,7 +12,7 @@ func Type() *datatype.Type {
 	return &datatype.Type{
 		Kind: 16, Level: 7, Name: "vectorset", Title: "vector set", Group: "vectorset", Module: "vectorset",
 		Commands: append(writes(), reads()...), Info: "vinfo",
-		RDBVersion: rdbVersion, Save: save, Load: load, Content: content,
+		RDBVersion: rdbVersion, Save: save, Load: load, Content: content, SuitsRedis: suitsRedis,
 		Samples: map[string][]string{
 			"element":    {"a", "b", "c", "d", "e1", "e2", "e10"},
 			"blob":       {"\x00\x00\x80?\x00\x00\x00@", "\x00\x00\x40\xc0\xcd\xcc\xcc=", "\x00\x00\x00\x00\x00\x00\x00\x00"},
