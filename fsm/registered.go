@@ -171,6 +171,7 @@ func (v *registeredValue) Clear() {
 
 func (v *registeredValue) RemoveExpiry()        { v.ExpireAt = 0 }
 func (v *registeredValue) SetEvent(name string) { v.event = name }
+func (v *registeredValue) MemoryBytes() int64   { return v.ValueBytes() }
 func (v *registeredValue) Count(steps int)      { v.call.count(steps) }
 func (v *registeredValue) Allocate(bytes int)   { v.call.countMemory(bytes) }
 

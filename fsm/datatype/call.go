@@ -66,6 +66,8 @@ type Value interface {
 	Counter
 
 	Exists() bool
+	// MemoryBytes estimates the size of the value, hot and cold.
+	MemoryBytes() int64
 
 	Len() int
 	// Uint reads a little-endian number of one to eight bytes.

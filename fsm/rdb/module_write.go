@@ -22,7 +22,7 @@ func ModuleBytes(write func(*ModuleWriter)) int {
 	return w.bytes
 }
 
-// OnlyCounts reports whether w is that of ModuleBytes. Then a number may stand in for any other.
+// OnlyCounts reports whether w is that of ModuleBytes. Then the length of one Chunks may stand in for other parts.
 func (w *ModuleWriter) OnlyCounts() bool { return w.out == nil }
 
 // begin counts a part, and writes its type. It returns false if w only counts.
