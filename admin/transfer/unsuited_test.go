@@ -12,7 +12,7 @@ import (
 
 func TestVectorSetsWithoutAGraphAreNamed(t *testing.T) {
 	var file bytes.Buffer
-	w := rdb.NewFileWriter(0, func(piece []byte) error {
+	w := rdb.NewFileWriter("", func(piece []byte) error {
 		_, err := file.Write(piece)
 		return err
 	})
@@ -33,7 +33,7 @@ func TestVectorSetsWithoutAGraphAreNamed(t *testing.T) {
 	if err := w.End(); err != nil {
 		t.Fatal(err)
 	}
-	p := newProcess(context.Background(), Options{World: System{}}, 0)
+	p := newProcess(context.Background(), Options{World: System{}, Output: silent{}}, 0)
 	s, err := p.checkSnapshot(io.NewSectionReader(bytes.NewReader(file.Bytes()), 0, int64(file.Len())), false)
 	if err != nil {
 		t.Fatal(err)

@@ -77,7 +77,8 @@ func (f *filter) attribute(object, name []byte) (_ value, found bool) {
 
 func cutWord(text []byte) (_ value, rest []byte, found bool) {
 	for i, word := range [...]string{"true", "false", "null"} {
-		if rest, found = bytes.CutPrefix(text, []byte(word)); found {
+		rest, found = bytes.CutPrefix(text, []byte(word))
+		if found {
 			return [...]value{truth(true), truth(false), {kind: nullKind}}[i], rest, true
 		}
 	}

@@ -48,25 +48,35 @@ func (s set) saveHead(w *rdb.ModuleWriter) {
 	})
 }
 
+// elementsBytes returns a bound for the elements in the RDB form, without reading them. The items of an element are
+// longer than its parts there.
+func (s set) elementsBytes() int {
+	// On average a node is in 4/3 layers, and has twice its new links in each. A number has at most 6 bytes.
+	const linksBytes = 6 * (2 + (2+2*newLinks)*4/3 + 1)
+	if !s.canLink() {
+		return int(s.MemoryBytes())
+	}
+	return int(s.MemoryBytes()) + s.count(elementItem)*linksBytes
+}
+
 func save(v datatype.Value, w *rdb.ModuleWriter) {
-	// On average a node is in 4/3 layers, and has twice its new links. The count takes 10 bytes for each number, and a
-	// link has at most 6.
-	const countedNumbers = 2 * newLinks
 	s := open(v)
 	s.saveHead(w)
+	if w.OnlyCounts() {
+		w.Chunks(s.elementsBytes(), nil)
+		return
+	}
 	var g *graph
-	var numbers []uint64
-	isLinked, rank := s.canLink(), 0
-	if isLinked && w.OnlyCounts() {
-		numbers = make([]uint64, countedNumbers)
-	} else if isLinked {
+	if s.canLink() {
 		g = newGraph(s)
 	}
-	for name, id := range s.Items(s.span(elementItem)) {
-		w.Text(name[1:])
-		attributes, _ := s.attributes(idOf(id))
+	var numbers []uint64
+	rank := 0
+	for name, value := range s.Items(s.span(pointItem)) {
+		p, element := s.pointIn(value)
+		attributes, _ := s.attributes(idOf(name[1:]))
+		w.Text(element)
 		w.Text(attributes)
-		p, _ := s.point(idOf(id))
 		w.Text(p.code)
 		if g != nil {
 			numbers = g.appendLinks(numbers[:0], rank, s.m)

@@ -18,7 +18,7 @@ type graph struct {
 	datatype.Counter
 	format
 	points []point     // by node
-	nodes  []int32     // by the rank of the element
+	nodes  []int32     // in the order of the IDs
 	layers [][][]int32 // the links of each node; a layer has the first quarter of the nodes of the one below
 
 	// Memory for one walk.
@@ -66,8 +66,8 @@ func newGraph(s set) *graph {
 		g.nodes[i], g.nodes[j] = g.nodes[j], int32(i)
 	}
 	rank, codes := 0, make([]byte, 0, size*s.codeBytes())
-	for _, id := range s.Items(s.span(elementItem)) {
-		p, _ := s.point(idOf(id))
+	for _, value := range s.Items(s.span(pointItem)) {
+		p, _ := s.pointIn(value)
 		codes = append(codes, p.code...)
 		p.code = codes[len(codes)-len(p.code):]
 		g.points[g.nodes[rank]] = p
