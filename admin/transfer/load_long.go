@@ -25,6 +25,7 @@ func (l *loader) long(k key, f *rdb.File, e *rdb.Entry) error {
 	l.tempDB = k.db
 	w := tempWriter{loader: l, temp: temp}
 	b := builder{key: temp, isStandby: l.snapshot.isStandby, write: w.write}
+	b.isForRedis = !l.info.isRedoubt()
 	if err := b.build(e.Value, &known); err != nil {
 		return err
 	}
@@ -95,6 +96,8 @@ type builder struct {
 	key       key
 	isStandby bool // the file is from a target of Follow
 	write     func([]dbCommand) error
+
+	isForRedis bool // the target lacks the commands of redoubt
 
 	commands []dbCommand
 	items    int

@@ -64,6 +64,11 @@ func (c *content) setRegistered(t *datatype.Type, header []byte, data *xxhash.Di
 // registered builds the value of a module.
 func (b *builder) registered(v *rdb.Value, header []byte) error {
 	t, name := registry.Named(v.Module), b.key.name
+	if t.Rebuild != nil && !b.isForRedis {
+		return v.ReadModule(func(r *rdb.ModuleReader) {
+			t.Rebuild(r, func(command string, args ...string) { b.add(append([]string{command, name}, args...)...) })
+		})
+	}
 	if t.LoadChunk == "" {
 		payload, err := v.ModulePayload()
 		if err == nil {

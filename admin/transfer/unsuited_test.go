@@ -33,7 +33,7 @@ func TestVectorSetsWithoutAGraphAreNamed(t *testing.T) {
 	if err := w.End(); err != nil {
 		t.Fatal(err)
 	}
-	p := newProcess(context.Background(), Options{World: System{}, Output: silent{}}, 0)
+	p := newProcess(context.Background(), Options{World: stoppedClock{}, Output: noOutput{}}, 0)
 	s, err := p.checkSnapshot(io.NewSectionReader(bytes.NewReader(file.Bytes()), 0, int64(file.Len())), false)
 	if err != nil {
 		t.Fatal(err)

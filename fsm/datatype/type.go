@@ -41,6 +41,9 @@ type Type struct {
 	// Content is for the comparison of two servers that have executed the same commands. It reads the RDB form, passes
 	// long parts to data, and returns the rest. It leaves out what may differ. With nil, all parts must be equal.
 	Content func(r *rdb.ModuleReader, data func([]byte)) (header []byte)
+	// Rebuild reads an RDB form, and gives short commands that build the value in redoubt. They get the key as their
+	// first argument. It may be nil.
+	Rebuild func(r *rdb.ModuleReader, add func(name string, args ...string))
 	// SuitsRedis reads an RDB form, and returns false if only redoubt can load it. It may be nil.
 	SuitsRedis func(r *rdb.ModuleReader) bool
 	// ReplicatedErrors are the errors of writes that Redis sends to its replicas nevertheless. An import accepts them.
