@@ -14,6 +14,7 @@ import (
 
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/registry"
+	"redoubt/fsm/syntax"
 	"redoubt/internal/slow"
 	"redoubt/resp/redistest"
 )
@@ -33,6 +34,7 @@ func newVectorSetTest(t *testing.T) *vectorSetTest {
 
 func (t *vectorSetTest) withRedis() *vectorSetTest {
 	slow.Test(t.T)
+	t.forms = slices.DeleteFunc(t.forms, func(f syntax.Form) bool { return f.Name == "vset.load" })
 	conn := redistest.Dial(t.T, redistest.StartVersion(t.T, redistest.Redis8))
 	t.redis = &redisConn{conn, bufio.NewReader(conn)}
 	return t
@@ -166,7 +168,8 @@ func TestVectorSetsHaveTheNumbersOfRedis(t *testing.T) {
 		dimensions, quantization := 1+test.rng.IntN(200), pickOf(test.rng, "NOQUANT", "Q8", "BIN")
 		key, blob, reduced := fmt.Sprint(i), test.clustered(dimensions), 1+test.rng.IntN(15)
 		reduce := []string{"REDUCE", fmt.Sprint(reduced)}[:i%2*2]
-		test.wantSameReply(slices.Concat([]string{"VADD", key}, reduce, []string{"FP32", blob(0), "a", quantization})...)
+		rest := []string{"FP32", blob(0), "a", quantization}
+		test.wantSameReply(slices.Concat([]string{"VADD", key}, reduce, rest)...)
 		test.wantSameReply("VEMB", key, "a")
 		test.wantSameReply("VEMB", key, "a", "RAW")
 		if len(reduce) > 0 || quantization == "BIN" {
@@ -174,7 +177,8 @@ func TestVectorSetsHaveTheNumbersOfRedis(t *testing.T) {
 			test.wantSameReply("VSIM", key, "ELE", "a", "WITHSCORES")
 		}
 		query := []string{"VSIM", key, "FP32", blob(0), "WITHSCORES"}
-		if got, want := firstScore(test.ours(query...)), firstScore(test.theirs(query...)); !(math.Abs(got-want) < 1e-6) {
+		got, want := firstScore(test.ours(query...)), firstScore(test.theirs(query...))
+		if !(math.Abs(got-want) < 1e-6) {
 			t.Fatalf("%s in %d dimensions has the score %v, and in Redis %v", quantization, dimensions, got, want)
 		}
 	}
@@ -182,11 +186,12 @@ func TestVectorSetsHaveTheNumbersOfRedis(t *testing.T) {
 
 func TestVectorSetsFilterAsRedis(t *testing.T) {
 	test := newVectorSetTest(t).withRedis()
-	operands := strings.Fields(`.a .a .b .b .c-d 0 1 2 -3 1.5 1e1 "x" 'xy' "2" "" "a\"b" null [] [1,"x"] [-3,] (.a) !.b`)
+	operands := strings.Fields(`.a .a .b .b .c-d 0 1 2 -3 1.5 1e1 "x" 'xy' "2" "" "a\"b" null ` +
+		`[] [1,"x"] [-3,] (.a) !.b`)
 	operators := strings.Fields(`+ - * / % ** > >= < <= == == != in in and && or ||`)
 	odd := strings.Fields(`( ( ) ) ! not . " [ ] , - 1e 1.2.3 true # = nul`)
-	values := strings.Fields(`0 1 2 -3 +1.5 1e1 1e "x" "xy" "2" "0x2" "" "a\"b" "\u0078" true false null nullx {"a":1} ` +
-		`[] [1,"x"] [[2],null] [1,] [{}] "]" [`)
+	values := strings.Fields(`0 1 2 -3 +1.5 1e1 1e "x" "xy" "2" "0x2" "" "a\"b" "\u0078" true false null ` +
+		`nullx {"a":1} [] [1,"x"] [[2],null] [1,] [{}] "]" [`)
 	join := func(parts ...string) (text string) {
 		for _, part := range parts {
 			if test.rng.IntN(40) == 0 {
@@ -197,8 +202,9 @@ func TestVectorSetsFilterAsRedis(t *testing.T) {
 		return text
 	}
 	for range 50 * runsOf(30) {
-		test.wantSameReply("VADD", "k", "VALUES", "1", "1", "e", "SETATTR", join("{", `"a"`, ":", pickOf(test.rng, values...),
-			",", `"b"`, ":", pickOf(test.rng, values...), `,"c-d":2}`))
+		a, b := pickOf(test.rng, values...), pickOf(test.rng, values...)
+		attributes := join("{", `"a"`, ":", a, ",", `"b"`, ":", b, `,"c-d":2}`)
+		test.wantSameReply("VADD", "k", "VALUES", "1", "1", "e", "SETATTR", attributes)
 		for range 20 {
 			parts := []string{pickOf(test.rng, operands...)}
 			for range test.rng.IntN(4) {
@@ -212,15 +218,38 @@ func TestVectorSetsFilterAsRedis(t *testing.T) {
 	}
 }
 
-func (t *vectorSetTest) contentOf(payload any) (content string) {
+func (t *vectorSetTest) read(payload any, visit func(*rdb.ModuleReader)) {
 	v, ok := rdb.OpenAnyVersion([]byte(payload.(string)), rdb.MaxPayloadBytes)
 	if !ok {
 		t.Fatal("the payload is damaged")
 	}
-	if err := v.ReadModule(func(r *rdb.ModuleReader) { content = string(t.dataType.Content(r, nil)) }); err != nil {
+	if err := v.ReadModule(visit); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func (t *vectorSetTest) contentOf(payload any) (content string) {
+	t.read(payload, func(r *rdb.ModuleReader) { content = string(t.dataType.Content(r, nil)) })
 	return content
+}
+
+func TestVectorSetsAreRebuiltExactly(t *testing.T) {
+	for _, quantization := range []string{"NOQUANT", "Q8", "BIN"} {
+		test := newVectorSetTest(t)
+		blob := test.clustered(70)
+		fillVectorSet(test.ours, 50, blob, quantization)
+		test.ours("VADD", "reduced", "REDUCE", "5", "FP32", blob(0), "", quantization, "M", "7")
+		want := payloads(test.store)
+		test.store = newest(Config{})
+		for key, payload := range want {
+			test.read(payload, func(r *rdb.ModuleReader) {
+				test.dataType.Rebuild(r, func(name string, args ...string) {
+					test.ours(append([]string{name, key}, args...)...)
+				})
+			})
+		}
+		test.wantSame(quantization, payloads(test.store), want)
+	}
 }
 
 func TestVectorSetsMoveBothWaysWithRedis(t *testing.T) {

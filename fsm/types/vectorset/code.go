@@ -40,7 +40,8 @@ type format struct {
 const maxMatrixCells = 1 << 24
 
 func (f format) fits() bool {
-	return f.dimensions <= vector.MaxDimensions && f.inputDimensions <= maxMatrixCells/f.dimensions
+	return f.quantization <= signBits && f.dimensions > 0 && f.dimensions <= vector.MaxDimensions &&
+		f.inputDimensions <= maxMatrixCells/f.dimensions
 }
 
 func (f format) codeBytes() int {
@@ -83,7 +84,8 @@ func normalize(v []float32) (length float32) {
 	var squares float32
 	rest := v
 	for ; len(rest) >= 4; rest = rest[4:] {
-		squares += float32(rest[0]*rest[0]) + float32(rest[1]*rest[1]) + float32(rest[2]*rest[2]) + float32(rest[3]*rest[3])
+		a, b, c, d := rest[0], rest[1], rest[2], rest[3]
+		squares += float32(a*a) + float32(b*b) + float32(c*c) + float32(d*d)
 	}
 	for _, x := range rest {
 		squares += float32(x * x)
@@ -181,7 +183,8 @@ func (f format) distance(a, b point) float32 {
 	default:
 		differing := 0
 		for i := 0; i < len(a.code); i += 8 {
-			differing += bits.OnesCount64(binary.LittleEndian.Uint64(a.code[i:]) ^ binary.LittleEndian.Uint64(b.code[i:]))
+			x, y := binary.LittleEndian.Uint64(a.code[i:]), binary.LittleEndian.Uint64(b.code[i:])
+			differing += bits.OnesCount64(x ^ y)
 		}
 		return float32(differing) * 2 / float32(f.dimensions)
 	}

@@ -12,7 +12,8 @@ import (
 
 const (
 	errVector   = "ERR invalid vector specification"
-	errTooLarge = "ERR redoubt supports at most 32768 dimensions, and 16777216 for their product with those before REDUCE"
+	errTooLarge = "ERR redoubt supports at most 32768 dimensions, " +
+		"and 16777216 for their product with those before REDUCE"
 )
 
 // cutVector reads FP32 or VALUES, from at least one argument.

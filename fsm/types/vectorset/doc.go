@@ -21,6 +21,6 @@
 // # Redis's graph
 //
 // Redis keeps a graph (HNSW), and its RDB form has the links. Load ignores them, and Save builds new ones from the
-// codes and their order alone. If that would take too long or too much memory, Save writes a form that Redis refuses. It
-// never writes a form without links that Redis would take, because VSIM would find nothing there.
+// codes and their order alone. If that would take too long or too much memory, Save writes a form that Redis refuses.
+// It never writes a form without links that Redis would take, because VSIM would find nothing there.
 package vectorset

@@ -115,8 +115,7 @@ func readHead(r *rdb.ModuleReader) saved {
 	if s.flags&hasMatrix != 0 {
 		s.inputDimensions = bounded()
 	}
-	r.Require(s.size > 0 && s.fits() && s.quantization <= signBits && s.m >= minM && s.m <= maxM &&
-		s.flags <= hasMatrix|hasAttributes)
+	r.Require(s.size > 0 && s.fits() && s.m >= minM && s.m <= maxM && s.flags <= hasMatrix|hasAttributes)
 	if s.flags&hasMatrix != 0 {
 		s.checkMatrix()
 	}
@@ -175,12 +174,38 @@ func content(r *rdb.ModuleReader, _ func([]byte)) (header []byte) {
 	for range s.size {
 		element, attributes, p, _ := s.next()
 		hash := uint64(0)
-		for _, part := range [][]byte{element, attributes, p.code, appendFloat(appendFloat(nil, p.length), p.peak)} {
+		for _, part := range [][]byte{element, attributes, p.bytesWith(nil)} {
 			hash = murmur.Sum64(part, hash)
 		}
 		sum += hash
 	}
 	return binary.LittleEndian.AppendUint64(set{format: s.format, m: s.m}.head(), sum)
+}
+
+func rebuild(r *rdb.ModuleReader, add func(name string, args ...string)) {
+	s := readHead(r)
+	head := string(set{format: s.format, m: s.m}.head())
+	for range s.size {
+		element, attributes, p, _ := s.next()
+		add("VSET.LOAD", head, string(element), string(attributes), string(p.bytesWith(nil)))
+	}
+}
+
+// loadElement executes a command of rebuild. VADD cannot do that, because it would round each vector once more.
+func loadElement(c datatype.Call) {
+	const errData = "ERR invalid data for this vector set"
+	args := c.Args()
+	head, element, attributes, stored := args[2], args[3], args[4], args[5]
+	e := c.Edit(args[1])
+	c.RefuseIf(len(head) != headBytes, errData)
+	s, old := withHead(e, head), open(e)
+	c.RefuseIf(!s.fits() || s.m < minM || s.m > maxM || len(stored) != pointHeadBytes+s.codeBytes(), errData)
+	p, _ := s.pointIn(stored)
+	c.RefuseIf(e.Exists() && (s.format != old.format || s.m != old.m) || s.quantization != q8 && p.peak != 0, errData)
+	s.lastID = old.lastID
+	id, isNew := editorOf(e, s).put(element, p)
+	setAttributes(e, id, attributes)
+	c.Bool(isNew)
 }
 
 func suitsRedis(r *rdb.ModuleReader) (isLinked bool) {

@@ -34,6 +34,8 @@ type stop struct {
 	isLeft   bool // its links have been followed
 }
 
+func (s stop) compare(distance float32) int { return cmp.Compare(s.distance, distance) }
+
 const (
 	newLinks  = 16  // of a new node in each of its layers
 	mostLinks = 128 // a node with so many is not chosen
@@ -116,7 +118,7 @@ func (g *graph) approach(layer [][]int32, target, from int32, width int) int32 {
 			if len(g.beam) == width && d >= g.beam[width-1].distance {
 				continue
 			}
-			at, _ := slices.BinarySearchFunc(g.beam, d, func(s stop, d float32) int { return cmp.Compare(s.distance, d) })
+			at, _ := slices.BinarySearchFunc(g.beam, d, stop.compare)
 			g.beam = slices.Insert(g.beam[:min(len(g.beam), width-1)], at, stop{node: node, distance: d})
 			next = min(next, at-1)
 		}

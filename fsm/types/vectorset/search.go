@@ -130,7 +130,9 @@ func (x *search) measure(id uint64, p point) {
 func (x *search) trim() {
 	const comparisonsPerStep = 8
 	x.Count(len(x.hits) * bits.Len(uint(len(x.hits))) / comparisonsPerStep)
-	slices.SortFunc(x.hits, func(a, b hit) int { return cmp.Or(cmp.Compare(a.order(), b.order()), cmp.Compare(a.id, b.id)) })
+	slices.SortFunc(x.hits, func(a, b hit) int {
+		return cmp.Or(cmp.Compare(a.order(), b.order()), cmp.Compare(a.id, b.id))
+	})
 	if n := x.most; len(x.hits) >= n {
 		x.hits, x.limit = x.hits[:n], x.hits[n-1].order()
 	}

@@ -33,6 +33,12 @@ func open(v datatype.Value) set {
 	if !found {
 		return set{Value: v}
 	}
+	return withHead(v, head)
+}
+
+const headBytes, pointHeadBytes = 19, 8
+
+func withHead(v datatype.Value, head []byte) set {
 	numbers := binary.LittleEndian
 	f := format{quantization(head[0]), int(numbers.Uint32(head[3:])), int(numbers.Uint32(head[7:]))}
 	return set{v, f, int(numbers.Uint16(head[1:])), numbers.Uint64(head[11:])}
@@ -40,7 +46,7 @@ func open(v datatype.Value) set {
 
 func (s set) head() []byte {
 	numbers := binary.LittleEndian
-	head := numbers.AppendUint16(append(make([]byte, 0, 19), byte(s.quantization)), uint16(s.m))
+	head := numbers.AppendUint16(append(make([]byte, 0, headBytes), byte(s.quantization)), uint16(s.m))
 	head = numbers.AppendUint32(numbers.AppendUint32(head, uint32(s.dimensions)), uint32(s.inputDimensions))
 	return numbers.AppendUint64(head, s.lastID)
 }
@@ -75,9 +81,14 @@ func (s set) find(element []byte) (id uint64, found bool) {
 	return idOf(value), true
 }
 
+// bytesWith returns the value of an item.
+func (p point) bytesWith(element []byte) []byte {
+	return slices.Concat(appendFloat(appendFloat(nil, p.length), p.peak), p.code, element)
+}
+
 func (s set) pointIn(value []byte) (_ point, element []byte) {
-	end := 8 + s.codeBytes()
-	return point{floatAt(value, 0), floatAt(value, 1), value[8:end]}, value[end:]
+	end := pointHeadBytes + s.codeBytes()
+	return point{floatAt(value, 0), floatAt(value, 1), value[pointHeadBytes:end]}, value[end:]
 }
 
 // point takes an ID that exists.
@@ -116,7 +127,7 @@ func (e *editor) put(element []byte, p point) (id uint64, isNew bool) {
 		e.edit.SetItem(e.elementName(element), nameOf(pointItem, id)[1:])
 	}
 	e.Allocate(len(p.code) + len(element))
-	e.edit.SetItem(nameOf(pointItem, id), slices.Concat(appendFloat(appendFloat(nil, p.length), p.peak), p.code, element))
+	e.edit.SetItem(nameOf(pointItem, id), p.bytesWith(element))
 	e.index.Add(partition.Label{ID: id}, e.blob(p))
 	e.drainOnce()
 	return id, !found

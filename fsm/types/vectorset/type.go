@@ -2,6 +2,7 @@ package vectorset
 
 import (
 	"cmp"
+	"strings"
 
 	"redoubt/fsm/command"
 	"redoubt/fsm/datatype"
@@ -12,10 +13,12 @@ func Type() *datatype.Type {
 	return &datatype.Type{
 		Kind: 16, Level: 7, Name: "vectorset", Title: "vector set", Group: "vectorset", Module: "vectorset",
 		Commands: append(writes(), reads()...), Info: "vinfo",
-		RDBVersion: rdbVersion, Save: save, Load: load, Content: content, SuitsRedis: suitsRedis,
+		RDBVersion: rdbVersion, Save: save, Load: load, Content: content, Rebuild: rebuild, SuitsRedis: suitsRedis,
 		Samples: map[string][]string{
 			"element":    {"a", "b", "c", "d", "e1", "e2", "e10"},
-			"blob":       {"\x00\x00\x80?\x00\x00\x00@", "\x00\x00\x40\xc0\xcd\xcc\xcc=", "\x00\x00\x00\x00\x00\x00\x00\x00"},
+			"blob":       {"\x00\x00\x80?\x00\x00\x00@", "\x00\x00\x40\xc0\xcd\xcc\xcc=", strings.Repeat("\x00", 8)},
+			"head":       {string(set{format: format{q8, 2, 0}, m: defaultM}.head())},
+			"stored":     {"\x00\x00\xa0@\xcd\xccL?\x5f\x7f"},
 			"coordinate": {"1", "-2", "0", "0.3", "17.5", "-0.001", "4"},
 			"dim":        {"1", "2"},
 			"ef":         {"1", "100", "500"},
@@ -26,7 +29,8 @@ func Type() *datatype.Type {
 			"start":      {"-", "[a", "(b", "[e1"},
 			"end":        {"+", "[c", "(e2", "[e10"},
 		},
-		Example: "for i = 0, ARGV[1] / 600 do redis.call('vadd', KEYS[1], 'VALUES', 2, i % 17 - 8, i % 23 - 11, 'e' .. i, " +
+		Example: "for i = 0, ARGV[1] / 600 do " +
+			"redis.call('vadd', KEYS[1], 'VALUES', 2, i % 17 - 8, i % 23 - 11, 'e' .. i, " +
 			`'SETATTR', '{"n":' .. i .. ',"s":"' .. string.rep('s', 380) .. '"}') end`,
 	}
 }
@@ -43,11 +47,13 @@ func writes() []datatype.Command {
 	key := command.OneKey("RW access update")
 	return []datatype.Command{
 		{Run: add, Spec: command.Spec{
-			Name: "vadd", Arity: -5, Class: command.Write, Flags: grows, KeySpecs: key, Since: since, Complexity: ofIndex,
+			Name: "vadd", Arity: -5, Class: command.Write, Flags: grows, KeySpecs: key,
+			Since: since, Complexity: ofIndex,
 			Syntax: "key [REDUCE dim:integer] <" + vectorSyntax + "> element [CAS] [NOQUANT | Q8 | BIN] " +
 				"[EF ef:integer] [SETATTR attributes] [M numlinks:integer]",
-			Summary:     "Adds an element to a vector set, or changes its vector.",
-			Differences: "CAS and EF have no effect, and M has none on a search. A vector has at most 32,768 dimensions.",
+			Summary: "Adds an element to a vector set, or changes its vector.",
+			Differences: "CAS and EF have no effect, and M has none on a search. " +
+				"A vector has at most 32,768 dimensions.",
 		}},
 		{Run: rem, Spec: command.Spec{
 			Name: "vrem", Arity: 3, Class: command.Write, Flags: command.FlagWrite, Frees: command.Items,
@@ -58,6 +64,11 @@ func writes() []datatype.Command {
 			Name: "vsetattr", Arity: 4, Class: command.Write, Flags: grows | command.FlagFast, KeySpecs: key,
 			Since: since, Complexity: ofLookup, Syntax: "key element attributes",
 			Summary: "Sets the attributes of an element. An empty text removes them.",
+		}},
+		{Run: loadElement, Spec: command.Spec{
+			Name: "vset.load", Arity: 6, Class: command.Write, Flags: grows, KeySpecs: key,
+			Since: "redoubt 0.5.0", Complexity: ofIndex, Syntax: "key head element attributes stored",
+			Summary: "Adds an element in its stored form. An import builds a large vector set with it.",
 		}},
 	}
 }
@@ -92,8 +103,9 @@ func reads() []datatype.Command {
 			Summary: "Returns the number of dimensions of a vector set.",
 		}},
 		{Run: emb, Spec: command.Spec{
-			Name: "vemb", Arity: -3, Flags: fast, Complexity: "O(D + log N), D being the dimensions and N the number of elements",
-			Syntax: "key element [RAW]", Summary: "Returns the vector of an element.",
+			Name: "vemb", Arity: -3, Flags: fast, Syntax: "key element [RAW]",
+			Complexity: "O(D + log N), D being the dimensions and N the number of elements",
+			Summary:    "Returns the vector of an element.",
 		}},
 		{Run: getAttr, Spec: command.Spec{
 			Name: "vgetattr", Arity: 3, Flags: fast, Complexity: ofLookup, Syntax: "key element",
