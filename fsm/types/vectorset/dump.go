@@ -59,6 +59,25 @@ func (s set) elementsBytes() int {
 	return int(s.MemoryBytes()) + s.count(elementItem)*linksBytes
 }
 
+// attributesInOrder returns a function that must get all IDs, in their order. It reads ahead, because a lookup for each
+// ID would read a cold page many times.
+func (s set) attributesInOrder() func(id uint64) []byte {
+	const readAhead = 64
+	from, to := s.span(attributesItem)
+	ahead := map[uint64][]byte{}
+	return func(id uint64) []byte {
+		if len(ahead) == 0 && from < to {
+			for name, text := range s.Items(from, min(from+readAhead, to)) {
+				ahead[idOf(name[1:])] = text
+			}
+			from += readAhead
+		}
+		text := ahead[id]
+		delete(ahead, id)
+		return text
+	}
+}
+
 func save(v datatype.Value, w *rdb.ModuleWriter) {
 	s := open(v)
 	s.saveHead(w)
@@ -71,12 +90,11 @@ func save(v datatype.Value, w *rdb.ModuleWriter) {
 		g = newGraph(s)
 	}
 	var numbers []uint64
-	rank := 0
+	rank, attributesOf := 0, s.attributesInOrder()
 	for name, value := range s.Items(s.span(pointItem)) {
 		p, element := s.pointIn(value)
-		attributes, _ := s.attributes(idOf(name[1:]))
 		w.Text(element)
-		w.Text(attributes)
+		w.Text(attributesOf(idOf(name[1:])))
 		w.Text(p.code)
 		if g != nil {
 			numbers = g.appendLinks(numbers[:0], rank, s.m)

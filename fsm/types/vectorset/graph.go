@@ -46,7 +46,7 @@ const (
 func (s set) canLink() bool {
 	const (
 		distancesPerNode = 1200
-		maxSteps         = 600_000_000 // about a minute, in which an export sends nothing
+		maxSteps         = 100_000_000 // about 10 s, in which an export sends nothing; its client waits for 30 s
 	)
 	size := s.count(elementItem)
 	steps := size * distancesPerNode * s.distanceSteps()
