@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
+	"math"
 
 	"redoubt/fsm/datatype"
 	"redoubt/fsm/keyspace"
@@ -98,6 +99,9 @@ func (c *registeredCall) TryRead(key []byte) datatype.Value {
 	}
 	return c.valueOf(r)
 }
+
+func (c *registeredCall) Random() uint64 { return c.random() }
+func (c *registeredCall) NullArray()     { c.nullArray() }
 
 func (c *registeredCall) refuseOtherType(r *keyspace.Record) {
 	c.RefuseIf(r.Exists() && r.Kind != c.dataType.Kind, resp.ErrWrongType)
@@ -204,6 +208,20 @@ func (v *registeredValue) HasRoom(steps, bytes int) bool {
 		roomBytes = min(roomBytes, -s.excessBytes())
 	}
 	return int64(bytes) <= roomBytes/share && int64(steps) <= s.meter.steps/share
+}
+
+func (v *registeredValue) CanAfford(steps, bytes int) bool {
+	const writeShare, memoryShare = 40, 2 // all other writes wait for a write
+	s, maxSteps := v.call.store, int64(math.MaxInt64)
+	if s.guard.mayRefuse || v.call.isForFeed {
+		maxSteps = s.maxSteps() / writeShare
+	} else if s.meter.isOn { // not the steps that are left, because the first attempt of a read has few
+		maxSteps = s.maxSteps()
+	}
+	if int64(steps) > maxSteps || int64(bytes) > s.maxEffectsBytes()/memoryShare {
+		return false
+	}
+	return s.meter.isOn || bytes < askStepBytes || s.room == nil || s.room.fits(bytes) // a meter asks in Allocate
 }
 
 // beginChange gives a missing value its form. Each value begins here, also that of RESTORE.

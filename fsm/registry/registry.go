@@ -15,6 +15,7 @@ import (
 	"redoubt/fsm/types/tdigest"
 	"redoubt/fsm/types/timeseries"
 	"redoubt/fsm/types/topk"
+	"redoubt/fsm/types/vectorset"
 )
 
 // Types has one line for each type. The caller must not change it.
@@ -27,6 +28,7 @@ var Types = []*datatype.Type{
 	json.Type(),
 	suggest.Type(),
 	timeseries.Type(),
+	vectorset.Type(),
 }
 
 // Commands has all commands.
