@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -286,8 +287,20 @@ func (c *call) countUsers() {
 	c.count(c.store.users.Bytes() / hashedBytes) // one user may have most of the rules
 }
 
+// checkLevelOfRules refuses the rules that a member below level 7 could not parse. It accepts other names of modules.
+func (c *call) checkLevelOfRules(rules [][]byte) {
+	const level = 7
+	for i := 0; i < len(rules) && c.store.level < level; i++ {
+		c.refuseIf(newerRule.Match(rules[i]), resp.ErrLevel)
+	}
+}
+
+var newerRule = regexp.MustCompile(
+	`(?i)(^|[ (])[-+](@vectorset|vset\.load|(ts\.\w+|ft\.(sug|syn|dict|spell|expl|hyb|prof)\w+)\|)`)
+
 func setUser(c *call) {
 	c.countUsers()
+	c.checkLevelOfRules(c.args[3:])
 	c.changeUsers(c.store.users.Set(string(c.args[2]), texts(c.args[3:]), c.userOptions()))
 }
 
@@ -305,6 +318,7 @@ func deleteUser(c *call) {
 // loadUsers implements REDOUBT USERS: the users of a file replace all others.
 func loadUsers(c *call) {
 	c.countUsers()
+	c.checkLevelOfRules(c.args[3:])
 	switch first := optionIs(c.args[2], "INIT"); {
 	case !first && !optionIs(c.args[2], "LOAD"):
 		c.refuse(resp.ErrSyntax)

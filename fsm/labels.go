@@ -66,6 +66,7 @@ func (s *executor) indexLabels(db int, key []byte) {
 		defer func(before bool) { m.onlyCounts = before }(m.onlyCounts)
 		m.onlyCounts = true
 	}
+	s.meter.MakeRoom(3 * len(key))
 	r, place := s.labelsOf(db)
 	name := append([]byte{hashesOfKey}, key...)
 	var item keyspace.Record

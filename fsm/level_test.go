@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"testing"
+
+	"redoubt/resp"
 )
 
 // newest returns an empty store at its highest level. Its limits are low, so that an endless script ends soon.
@@ -54,5 +56,19 @@ func TestLevelAboveTheHighest(t *testing.T) {
 	}
 	if _, err := Restore(bytes.NewReader(snapshotOf(newer)), older.config); !errors.Is(err, ErrLevel) {
 		t.Errorf("snapshot: %v", err)
+	}
+}
+
+// Each member parses the rules of users, and stops at one that it does not know.
+func TestRulesWithNewNamesWaitForTheLevel(t *testing.T) {
+	for rule, isNew := range map[string]bool{
+		"+@vectorset": true, "-VSET.LOAD": true, "(+@vectorset ~*)": true, "+ts.add|x": true, "+ft.hybrid|i": true,
+		"+@timeseries": false, "+vadd": false, "+ts.add": false, "+ft.hybrid": false, "~a+@vectorset": false,
+	} {
+		c := commandIn(0, "ACL", "SETUSER", "ann", rule)
+		old, now := applyAlone(New(Config{}), c), applyAlone(newest(Config{}), c)
+		if (old == "-"+resp.ErrLevel+"\r\n") != isNew || now != "+OK\r\n" {
+			t.Errorf("%s: level 6 replies %q, and level 7 %q", rule, old, now)
+		}
 	}
 }

@@ -80,7 +80,8 @@ func TestParametersAreThoseOfRedis(t *testing.T) {
 	}
 	for _, f := range config.Families() {
 		for _, p := range f.Parameters {
-			if f.Treatment != config.NoEffect || strings.HasPrefix(p.Name, "search-") { // this Redis has no modules
+			isOfModule := strings.HasPrefix(p.Name, "search-") || strings.HasPrefix(p.Name, "ts-") // this Redis has none
+			if f.Treatment != config.NoEffect || isOfModule {
 				continue
 			}
 			if p.Name != "logfile" { // redistest may set it

@@ -33,7 +33,7 @@ func TestDispatch(t *testing.T) {
 		{"version 1", exitUsage, "", `takes no argument "1"`},
 		{"help cli", exitOK, "--no-auth-warning", ""},
 		{"cli -h", exitOK, "--no-auth-warning", ""},
-		{"cli --bigkeys", exitError, "", "this client has no option --bigkeys"},
+		{"cli --lru-test", exitError, "", "this client has no option --lru-test"},
 		{"cli --version", exitOK, "redis-cli 7.4.0 (redoubt " + node.Version, ""},
 		{"valkey-cli -v", exitOK, "valkey-cli 7.4.0", ""},
 		{"help watch", exitOK, "--once", ""},

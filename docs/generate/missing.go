@@ -18,7 +18,7 @@ var missing = []struct{ commands, why string }{
 const newerMissing = `
 Of later releases, redoubt has only the commands that are listed above. It does not have:
 
-- Vector sets, and [some parts of search](SEARCH.md#what-is-left-out).
+- [Some parts of search](SEARCH.md#what-is-left-out).
 - The arrays of Redis 8.8.
 - The statistics and the migration of slots: CLUSTER SLOT-STATS and CLUSTER MIGRATION.
 `

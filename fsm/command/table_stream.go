@@ -27,6 +27,7 @@ var streamCommands = []*Spec{
 	},
 	{
 		Name: "xcfgset", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: OneKey("RW update"),
+		Frees: Items,
 		Since: "8.6.0", Level: 7, Complexity: "O(M), M being the number of idempotent ids that are forgotten",
 		Syntax:      "key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]",
 		Summary:     "Sets for how many seconds a stream keeps idempotent ids, and how many of each producer.",

@@ -49,7 +49,7 @@ func valuesWith(long string) map[string]string {
 	const a, zero, one, two, four = "\x81a\x02", "\x00\x01", "\x01\x01", "\x02\x01", "\x04\x01"
 	block := packed(one, zero, one, a, zero, two, zero, zero, long, four)
 	stream := "\x01\x10" + string(appendID(nil, StreamID{1, 1})) + block + "\x01\x01\x01"
-	const counts, noGroups, noRepetitions = "\x01\x01\x00\x00\x01", "\x00", "\x00\x00\x00\x00\x00"
+	const counts, noGroups, noRepetitions = "\x01\x01\x00\x00\x01", "\x00", "\x40\x64\x40\x64\x00\x00\x00"
 	return map[string]string{
 		"hash":                "\x10" + packed(long, a, a, one),
 		"sorted set":          "\x11" + packed(long, one, a, two),

@@ -21,7 +21,8 @@ func spellingCommands() []Command {
 			Complexity: ofWords, Syntax: "name word ...", Summary: "Adds words to a dictionary.",
 		}},
 		{Run: func(c Call) { changeDictionary(c, false) }, Spec: command.Spec{
-			Name: "ft.dictdel", Arity: -3, Level: 7, Class: command.Write, Flags: command.FlagWrite, Frees: command.AtOnce,
+			Name: "ft.dictdel", Arity: -3, Level: 7, Class: command.Write, Flags: command.FlagWrite,
+			Frees:      command.AtOnce,
 			Complexity: ofWords, Syntax: "name word ...", Summary: "Removes words from a dictionary.",
 		}},
 		{Run: dumpDictionary, Spec: command.Spec{

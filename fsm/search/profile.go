@@ -197,7 +197,7 @@ func (p *profile) rootIterator(r *request, search *processor) pairs {
 // a search for it already, the part is searched alone.
 func (p *profile) iterator(r *request, n *query.Node, search *processor) pairs {
 	const iteratorBytes = 512
-	p.Allocate(iteratorBytes + len(n.Text))
+	p.Allocate(iteratorBytes + 4*len(n.Text))
 	if search == nil {
 		before := p.Steps()
 		search = &processor{results: len(r.found.Index.Search(&query.Query{Root: n}).Hits)}

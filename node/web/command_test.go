@@ -136,7 +136,7 @@ func TestSessionCommandsThatOnlyRead(t *testing.T) {
 	want := strings.Fields(`
 		acl|cat acl|genpass acl|whoami client|list cluster|info cluster|keyslot cluster|links cluster|myid
 		cluster|myshardid cluster|nodes cluster|shards cluster|slots command|count command|docs command|getkeys
-		command|getkeysandflags command|info command|list config|get echo ft.cursor info lastsave latency|doctor
+		command|getkeysandflags command|info command|list config|get echo ft.cursor hotkeys|get info lastsave latency|doctor
 		latency|graph latency|histogram latency|history latency|latest memory|doctor memory|malloc-stats
 		memory|purge memory|stats module|list ping pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels
 		pubsub|shardnumsub redoubt|ready redoubt|status role slowlog|get slowlog|len time`)

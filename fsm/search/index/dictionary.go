@@ -59,9 +59,11 @@ func (d *Dictionary) Words() iter.Seq[[]byte] {
 // ChangeDictionary adds short words or removes them. It returns the number of those that have made a difference.
 func (s *Store) ChangeDictionary(name []byte, words [][]byte, adds bool) (changes int) {
 	c := &s.Dictionary(name).words
+	var found keyspace.Record
+	item := []byte{0} // the name of an item begins with a tag
 	for _, word := range words {
-		item := append([]byte{0}, word...) // the name of an item begins with a tag
-		if c.Get(item, new(keyspace.Record)) == adds {
+		item = append(item[:1], word...)
+		if c.Get(item, &found) == adds {
 			continue
 		}
 		if changes == 0 {

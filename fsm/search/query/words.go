@@ -67,6 +67,7 @@ func (p *parser) word(t token) *Node {
 		return n
 	}
 	choices := []*Node{n}
+	p.Allocate(3 * len(escaped))
 	_, synonyms := p.SynonymsOf(text.AppendLower(nil, unescaped(escaped)))
 	for _, synonym := range synonyms {
 		p.Allocate(2 * len(synonym))
