@@ -152,6 +152,10 @@ func (t *target) fitting(commands []dbCommand) int {
 }
 
 func (r *live) execute(commands []dbCommand, next mark) error {
+	commands, err := r.withoutOtherIndexes(commands)
+	if err != nil {
+		return err
+	}
 	replies, err := r.target.commit(commands, next)
 	var refused refusedError
 	for !r.target.isStandby && errors.As(err, &refused) && isUnknown(err) {

@@ -22,7 +22,7 @@
 //  6. A cut-over compares all contents while clients write. Only the keys that changed last are
 //     compared while writes wait (compare.go, cut_over.go).
 //
-// Migrate and Follow can be limited to some keys (match.go). Of a search index only the definition
+// Migrate and Follow can be limited to some keys (match*.go). Of a search index only the definition
 // travels (index.go), and FT.INFO shows whether it has arrived (index_compare.go).
 //
 // An AOF (aof.go) is first executed in memory (replay*.go), and Load gets the result as a snapshot. Volume.Load

@@ -13,8 +13,9 @@ import (
 
 // outline is what FT.INFO says about a definition. The zero value is an index that does not exist.
 type outline struct {
-	name    string
-	aliases []string // only redoubt shows them
+	name     string
+	aliases  []string // only redoubt shows them
+	prefixes []string
 	// parts has texts by their titles. Old versions of Redis show fewer, so only those of both sides are compared.
 	parts map[string]string
 }
@@ -25,7 +26,7 @@ func (o outline) exists() bool { return o.parts != nil }
 const comparedFlags = schema.CaseSensitive | schema.NoStem | schema.NoIndex | schema.IndexEmpty | schema.IndexMissing
 
 func newOutline(name, keyType string, prefixes []string, filter, language string) outline {
-	return outline{name: name, parts: map[string]string{
+	return outline{name: name, prefixes: prefixes, parts: map[string]string{
 		"type of keys": keyType, "list of prefixes": fmt.Sprintf("%q", prefixes),
 		"filter": filter, "language": language,
 	}}
@@ -180,7 +181,8 @@ func (r *live) compareIndexes() error {
 		return err
 	}
 	for i, name := range names {
-		if how := source[i].difference(target[i]); how != "" {
+		isLeftOut := !target[i].exists() && !r.Match.mayChoose(source[i].prefixes)
+		if how := source[i].difference(target[i]); how != "" && !isLeftOut {
 			r.noteIndexDifference(describeIndex(name, how))
 		}
 	}

@@ -24,7 +24,8 @@ type Options struct {
 	// of an earlier call is no longer used then. clean is called after each command, and its error ends the transfer.
 	UseDisk func(*fsm.Config) (clean func(*fsm.Store) error)
 
-	// Match chooses the keys of Migrate and Follow. Libraries and indexes are always copied.
+	// Match chooses the keys of Migrate and Follow. All libraries are copied, and the indexes that may cover
+	// such a key.
 	Match Patterns
 	// Overwrite lets Load replace existing keys, libraries and indexes.
 	Overwrite bool

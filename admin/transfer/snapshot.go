@@ -74,6 +74,7 @@ func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snaps
 // noteEnd takes what is known only at the end of the file.
 func (s *snapshot) noteEnd(f *rdb.File) error {
 	data, lacking := searchDataIn(f.ModuleData)
+	data.indexes = s.process.chosenIndexes(data.indexes)
 	s.end, s.searchData, s.dialect = f.End, data, f.Dialect()
 	if err := s.process.leaveOut(append(lacking, lossesIn(f)...)...); err != nil {
 		return err

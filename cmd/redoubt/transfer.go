@@ -18,7 +18,7 @@ import (
 
 // liveFlags are the flags that import --from and follow share.
 type liveFlags struct {
-	Match             transfer.Patterns `placeholder:"PATTERN" repeats:"" sep:"none" nonempty:"" help:"Copy only the keys that match, as in KEYS. It may be given several times. A command that carries data from one side to the other stops the copy. Scripts are copied by their effects."`
+	Match             transfer.Patterns `placeholder:"PATTERN" repeats:"" sep:"none" nonempty:"" help:"Copy only the keys that match, as in KEYS, and the indexes that may cover them. It may be given several times. A command that carries data from one side to the other stops the copy. Scripts are copied by their effects."`
 	CutOver           bool              `help:"Compare all contents, hold back the writes of the source for the last ones, and end when the clients can move."`
 	Pause             time.Duration     `placeholder:"DURATION" default:"1m" help:"How long the source holds back writes, so that the clients can move. 0 means that no client writes to it any more."`
 	Replace           replaceFlag       `nonempty:"" help:"As --replace=NAME: delete the data of the target and copy everything. The refusal without this flag shows the NAME of the data. In a terminal, --replace alone asks."`

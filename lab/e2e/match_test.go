@@ -92,3 +92,38 @@ func TestFollowOfSomeKeys(t *testing.T) {
 	send(t, p.node, "RENAME cart:4 jobs:4")
 	follow("--until-caught-up").ends(exitError, "inside and outside")
 }
+
+func TestFollowLeavesOutTheIndexesOfOtherKeys(t *testing.T) {
+	t.Parallel()
+	from, source := nodeWithIndex(t)
+	to, target := emptyNode(t)
+	follow := func(more ...string) string {
+		t.Helper()
+		return say(t, exitOK, append([]string{"follow", "--to", "redis://" + to, "--addr", from, "--match", "doc:*"}, more...)...)
+	}
+	send(t, source, "FT.CREATE carts PREFIX 1 cart: SCHEMA t TEXT; FT.ALIASADD y carts; FT.SYNUPDATE carts g a b")
+	wantSaid(t, follow("--until-caught-up"), `left out: the index "carts"`)
+	wantReply(t, target, "FT._LIST", `["i"]`)
+
+	send(t, source, "FT.ALTER carts SCHEMA ADD u TAG; FT.SYNUPDATE y g c; FT.ALIASUPDATE y i; FT.ALIASADD z i; "+
+		"MULTI; FT.CREATE users PREFIX 1 user: SCHEMA t TAG; FT.ALIASUPDATE z users; FT.DROPINDEX carts DD; EXEC")
+	follow("--cut-over", "--pause", "0")
+	wantReply(t, target, "FT._LIST", `["i"]`)
+	findsDocument(t, target)
+	must(t, target, "FT.INFO", "y")
+	if _, err := target.Call("FT.INFO", "z"); err == nil {
+		t.Error("the alias z has moved to an index that is left out, but the target still has it")
+	}
+}
+
+func TestFollowOfSomeKeysNeedsNoSearchForOtherIndexes(t *testing.T) {
+	t.Parallel()
+	p := newTwoServers(t)
+	follow := func(more ...string) *running {
+		return p.begin(append([]string{"follow", "--to", "redis://" + p.redisAddr, "--match", "jobs:*"}, more...)...)
+	}
+	send(t, p.node, "SET jobs:1 a; FT.CREATE carts PREFIX 1 cart: SCHEMA t TAG")
+	follow("--until-caught-up").ends(exitOK, "copied 1 key,")
+	send(t, p.node, "FT.ALTER carts SCHEMA ADD u TAG; FT.ALIASADD x carts; FT.CREATE users PREFIX 1 user: SCHEMA t TAG")
+	follow("--cut-over", "--pause", "0").ends(exitOK, "1 key, and the contents of both sides are equal")
+}

@@ -102,7 +102,7 @@ func TestFollowComparesIndexes(t *testing.T) {
 func TestFollowToARedisWithoutSearch(t *testing.T) {
 	t.Parallel()
 	p := newTwoServers(t)
-	if _, err := p.redis.Do("FT._LIST"); err == nil {
+	if _, err := p.redis.Call("FT._LIST"); err == nil {
 		t.Skip("this Redis has search")
 	}
 	mustAll(t, p.node, "HSET h t a; FT.CREATE i SCHEMA t TAG")
