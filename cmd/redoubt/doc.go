@@ -19,5 +19,5 @@
 //	74  the disk failed: a write or fsync failed, or the data is damaged
 //	75  the disk is full; the node can continue after a restart when there is space
 //
-// prove has the codes 5 to 9 for its verdicts. prove.go lists them.
+// prove has the codes 5 to 9 for its verdicts. prove.go lists them. check has 5 and 6.
 package main

@@ -49,6 +49,7 @@ func operatorExamples() map[string][]example {
 		"config":       {check, show},
 		"config check": {check},
 		"config show":  {show},
+		"check":        {{"Look at a Redis before the move", "redoubt check --from 10.0.0.9:6379"}},
 		"import": {
 			{"Load a file of Redis", "redoubt import dump.rdb --addr 10.0.0.1:6379"},
 			{"Copy a running Redis and follow its changes",

@@ -96,7 +96,7 @@ func (c *importCommand) run(ctx context.Context, stdout, stderr io.Writer) error
 func parseSource(text string) (resp.URL, error) {
 	u, err := resp.ParseURL(text)
 	if err == nil && u.DB != 0 {
-		err = errors.New("--from has no database: all databases are copied")
+		err = errors.New("--from has no database: it stands for all databases")
 	}
 	u.Password = cmp.Or(u.Password, os.Getenv(envFromPassword))
 	return u, err

@@ -74,6 +74,7 @@ func commands() []command {
 		{"config", "check or show the settings of a node without starting it", configUsage, &configCommand{}},
 		{"config check", "", configUsage, &configCheckCommand{}},
 		{"config show", "", configUsage, &configShowCommand{}},
+		{"check", "say what would fail or differ in the place of a running Redis", checkUsage, &checkCommand{}},
 		{"import", "load an RDB file into a cluster, or migrate a running Redis", importUsage,
 			&importCommand{remote: remote{Timeout: time.Minute}}},
 		{"export", "save all data as an RDB file for Redis", exportUsage,

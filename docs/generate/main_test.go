@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/admin/check"
 	"redoubt/fsm/command"
 )
 
@@ -46,12 +47,12 @@ func redisCommands(t *testing.T) []string {
 func TestEveryRedisCommandIsAccountedFor(t *testing.T) {
 	has, reasons := map[string]bool{}, map[string]string{}
 	eachCommand(func(s *command.Spec) { has[s.Name] = true })
-	for _, row := range missing {
-		for _, name := range strings.Fields(row.commands) {
+	for _, row := range check.MissingCommands {
+		for _, name := range strings.Fields(row.Commands) {
 			if has[name] {
 				t.Errorf("%s is there: strike it off the list of missing commands", name)
 			}
-			reasons[name] = row.why
+			reasons[name] = row.Why
 		}
 	}
 	for _, name := range redisCommands(t) {

@@ -50,7 +50,7 @@ var layers = strings.Fields(`
 
 	server/netpoll server/config server/pubsub server/stats server/status server
 
-	admin/convert admin/backup admin/transfer admin/screen admin/monitor admin/monitor/monitortest admin/watch admin/client admin
+	admin/convert admin/backup admin/transfer admin/check admin/screen admin/monitor admin/monitor/monitortest admin/watch admin/client admin
 
 	node/web node/tuning node/redisdir node node/nodetest
 
