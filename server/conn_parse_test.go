@@ -87,7 +87,8 @@ func TestParsingTakesTheMemoryThatItCounts(t *testing.T) {
 		w.Close()
 		// Slices that grow leave several times their size as garbage.
 		allowedBytes := reportBytes + 12*len(request) + 4*fsm.ArgumentBytes*len(args) + 4*parseBytes(spec, args)
-		if spec.Class == command.Write && spec.HasKeys() { // pages and the journal, which the keyspace counts
+		changesItems := spec.HasKeys() || spec.Frees == command.Items // a dictionary is no key
+		if spec.Class == command.Write && changesItems {              // pages and the journal, which the keyspace counts
 			allowedBytes += len(args) << 10
 		}
 		if bytes := int(after.TotalAlloc - before.TotalAlloc); bytes > allowedBytes {
