@@ -22,7 +22,7 @@ func spellingCommands() []Command {
 		}},
 		{Run: func(c Call) { changeDictionary(c, false) }, Spec: command.Spec{
 			Name: "ft.dictdel", Arity: -3, Level: 7, Class: command.Write, Flags: command.FlagWrite,
-			Frees:      command.AtOnce,
+			Frees:      command.Items,
 			Complexity: ofWords, Syntax: "name word ...", Summary: "Removes words from a dictionary.",
 		}},
 		{Run: dumpDictionary, Spec: command.Spec{
