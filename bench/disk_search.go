@@ -86,7 +86,8 @@ func (t *trial) cpuOf(s *server, query func(int) []string) func() float64 {
 	}
 }
 
-// besideVectorSets compares with the graph of Redis 8, whose EF is raised until it has the same recall.
+// besideVectorSets compares with the graph of Redis 8, whose EF is raised until it has the same recall. What its
+// quantization loses does not count against it: no EF finds that, and a huge one would flatter redoubt.
 func (t *trial) besideVectorSets(d *dataset, quantization string) {
 	const maxEF = 4000
 	percents := []int{100, 30, 1}
@@ -95,6 +96,16 @@ func (t *trial) besideVectorSets(d *dataset, quantization string) {
 	indexBytes := t.indexInfo(s, "total_index_memory_sz_mb") * (1 << 20)
 	t.note("bytes of the index for a vector", indexBytes/float64(len(d.vectors)))
 	redis := t.vectorSet(d, quantization, insertUs, indexBytes)
+	vsim := func(options ...string) func(int) []string {
+		return func(i int) []string {
+			return append([]string{"VSIM", "v", "FP32", blobOf(d.queries[i])}, options...)
+		}
+	}
+	var bestRecall float64
+	if redis != nil {
+		_, bestRecall = t.ask(redis, truths[0], vsim("TRUTH"))
+		t.note("recall of VSIM TRUTH, %", 100*bestRecall)
+	}
 	for i, percent := range percents {
 		with := fmt.Sprintf("%d %% pass the filter: ", percent)
 		_, recall := t.ask(s, truths[i], d.knn("v", percent))
@@ -102,15 +113,13 @@ func (t *trial) besideVectorSets(d *dataset, quantization string) {
 		if redis == nil {
 			continue
 		}
-		var similar func(int) []string
-		for ef, theirs := float64(neighbours), 0.0; theirs < recall && ef < maxEF && t.err == nil; ef *= 1.25 {
+		similar := vsim()
+		for ef, theirs := float64(neighbours), 0.0; theirs < recall*bestRecall && ef < maxEF && t.err == nil; ef *= 1.25 {
 			options := []string{"EF", strconv.Itoa(int(ef))}
 			if percent < 100 {
 				options = append(options, "FILTER", fmt.Sprint(".n < ", percent), "FILTER-EF", "1000000")
 			}
-			similar = func(i int) []string {
-				return append([]string{"VSIM", "v", "FP32", blobOf(d.queries[i])}, options...)
-			}
+			similar = vsim(options...)
 			_, theirs = t.ask(redis, truths[i], similar)
 			t.say("%s  Redis has the recall %.3f with EF %d", t.name, theirs, int(ef))
 		}
