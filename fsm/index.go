@@ -99,20 +99,21 @@ func (s *executor) noteChange(db int, key []byte) {
 
 // updateIndexes follows the keys that a command has changed.
 func (c *call) updateIndexes() {
-	if len(c.store.changedKeys) > 0 {
-		c.store.followChanges(c.spec.Frees >= command.Later)
+	if s := c.store; len(s.changedKeys)+len(s.relabeled) > 0 {
+		c.followKeys()
 	}
-	if len(c.store.relabeled) > 0 {
-		c.store.followLabels()
-	}
+}
+
+// followKeys is a function of its own, so that the check of updateIndexes is inlined into each command.
+func (c *call) followKeys() {
+	c.store.followChanges(c.spec.Frees >= command.Later)
+	c.store.followLabels()
 }
 
 // unindexRemoved follows the keys that expiry or eviction have changed.
 func (s *executor) unindexRemoved() {
-	if len(s.changedKeys) > 0 {
+	if len(s.changedKeys)+len(s.relabeled) > 0 {
 		s.followChanges(true)
-	}
-	if len(s.relabeled) > 0 {
 		s.followLabels()
 	}
 }

@@ -56,8 +56,8 @@ func definitionCommands() []Command {
 		{Run: create, Spec: command.Spec{
 			Name: "ft.create", Arity: -5, Class: command.Write, Flags: writeFlags,
 			Complexity: ofBackfill, Syntax: createSyntax, Summary: "Creates an index on hashes or JSON documents.",
-			Differences: "A search is complete while the existing keys are indexed. HNSW is accepted, and scanned " +
-				"like FLAT. TEMPORARY, PHONETIC and SVS-VAMANA are refused.",
+			Differences: "A search is complete or refused while the existing keys are indexed. An HNSW field has " +
+				"partitions in place of a graph. TEMPORARY, PHONETIC and SVS-VAMANA are refused.",
 		}},
 		{Run: alter, Spec: command.Spec{
 			Name: "ft.alter", Arity: -6, Class: command.Write, Flags: writeFlags,
