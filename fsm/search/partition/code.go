@@ -11,11 +11,11 @@ import (
 // their rounding. With 8 bits, tight clusters far from zero would all get the same centre.
 type centre struct {
 	scale, squares float32
-	radius         float32 // the usual distance of its first members
+	radius         float32 // the usual distance of its first members, or that of its farthest stray
 	integers       []byte
 }
 
-const centreHeadBytes = 12
+const radiusAt, centreHeadBytes = 8, 12
 
 func encodeCentre(v []float32, radius float32) []byte {
 	var largest, squares float32
@@ -32,7 +32,7 @@ func encodeCentre(v []float32, radius float32) []byte {
 }
 
 func (x *Index) centreOf(b []byte) centre {
-	return centre{floatAt(b, 0), floatAt(b, 4), floatAt(b, 8), b[centreHeadBytes:][:2*x.dimensions]}
+	return centre{floatAt(b, 0), floatAt(b, 4), floatAt(b, radiusAt), b[centreHeadBytes:][:2*x.dimensions]}
 }
 
 func (c centre) floats() []float32 {

@@ -328,6 +328,46 @@ func TestRecall(t *testing.T) {
 	}
 }
 
+// Odd vectors pull the first centres away from the usual ones. Later centres are nearer to those, but take none of them.
+func TestVectorsFindThemselvesAfterOddOnes(t *testing.T) {
+	slow.Test(t)
+	const count, queries = 5000, 300
+	rng := newRandom(t)
+	for _, odd := range []struct {
+		count, dimensions int
+		factor, shift     float64
+	}{
+		{1, 8, 1000, 0}, {20, 8, 100, 0}, {100, 8, 100, 0}, {100, 8, 10, 0}, {100, 64, 100, 0}, {200, 64, 5, 0},
+		{10, 8, 1, 100}, {30, 8, 1, 100}, {60, 64, 1, 20}, {200, 8, 1, 100}, {200, 64, 0.01, 0},
+	} {
+		for _, batch := range []uint64{1, 300, count} {
+			m, centres := newModel(vector.Space{Dimensions: odd.dimensions}), normal(rng, 30*odd.dimensions, 1)
+			for id := range uint64(count) {
+				v, centre := normal(rng, odd.dimensions, 0.2), centres[rng.IntN(30)*odd.dimensions:]
+				for i := range v {
+					if v[i] += centre[i]; id < uint64(odd.count) {
+						v[i] = v[i]*odd.factor + odd.shift
+					}
+				}
+				if m.set(Label{ID: id}, m.blobOf(v)); (id+1)%batch == 0 {
+					m.drainAll()
+				}
+			}
+			var missed []uint64
+			for id := range uint64(queries) {
+				c := vector.NewCandidates(m, 10)
+				m.Nearest(Request{Blob: m.blobs[Label{ID: id}]}, c)
+				if !slices.ContainsFunc(c.ByLow(), func(c vector.Candidate) bool { return c.ID == id }) {
+					missed = append(missed, id)
+				}
+			}
+			if len(missed) > 0 {
+				t.Errorf("%+v, in batches of %d: %d are missed, first %d", odd, batch, len(missed), missed[0])
+			}
+		}
+	}
+}
+
 // One transaction may add any number of vectors before the first of them moves.
 func TestDrainCatchesUpWithABulkOfInserts(t *testing.T) {
 	slow.Test(t)
@@ -401,7 +441,7 @@ func TestCodesAreFrozen(t *testing.T) {
 			fmt.Fprint(hash, m.stored.names, m.stored.values)
 		}
 	}
-	if got := fmt.Sprintf("%x", hash.Sum(nil)[:8]); got != "c34d88e82adc89b0" {
+	if got := fmt.Sprintf("%x", hash.Sum(nil)[:8]); got != "ce416b6b7929f550" {
 		t.Errorf("the items have the checksum %s", got)
 	}
 }

@@ -25,21 +25,14 @@ type Request struct {
 // DefaultEffort finds more than 95 % of the ten nearest vectors in hard data.
 const DefaultEffort = 10
 
-// byDistance returns the partitions whose centres are at some positions, the nearest to a vector first. With the
-// length of the vector, it is the one whose members probably have the highest inner products. Long vectors lie in
-// wide partitions, and reach far beyond their centres.
-func (x *Index) byDistance(v []float32, from, to int, length float32) iter.Seq[number] {
-	const comparisonsPerStep, reachPerRadius = 16, 1
+// sorted returns the partitions whose centres are at some positions, the one with the lowest cost first.
+func (x *Index) sorted(from, to int, cost func(centre) float32) iter.Seq[number] {
+	const comparisonsPerStep = 16
 	x.Count((to - from) * bits.Len(uint(to-from)) / comparisonsPerStep)
 	x.Allocate(8 * (to - from))
 	keys := make([]uint64, 0, to-from) // integers sort much faster than structs
 	for name, value := range x.items.Items(from, to) {
-		c := x.centreOf(value)
-		d := distance(v, c)
-		if length > 0 {
-			d -= c.squares + float32(length*c.radius*reachPerRadius)
-		}
-		order := math.Float32bits(d)
+		order := math.Float32bits(cost(x.centreOf(value)))
 		order ^= uint32(int32(order)>>31) | 1<<31 // so negative numbers come first
 		keys = append(keys, uint64(order)<<32|uint64(numberAt(name)))
 	}
@@ -140,9 +133,9 @@ func (s *scan) run() {
 	s.addAll(s.blocks(extreme), math.Inf(-1))
 	from, to := s.items.Rank([]byte{centreItem}), s.items.Rank([]byte{drainingItem + 1})
 	limit, end := math.Inf(1), s.items.Rank([]byte{homeItem})
-	for p := range s.byDistance(s.query, from, to, s.productLength) {
-		isBlurred := s.enter(p)
-		if s.passed >= s.stageEnd && !isBlurred {
+	for p := range s.sorted(from, to, s.remoteness) {
+		isInside := s.enter(p)
+		if s.passed >= s.stageEnd && !isInside {
 			if s.nearest.Limit == limit && !math.IsInf(limit, 1) && !s.hasMetRange {
 				return
 			}
@@ -158,6 +151,16 @@ func (s *scan) run() {
 	if math.IsInf(s.nearest.Limit, 1) {
 		s.addAll(s.blocks(undefined), math.Inf(1))
 	}
+}
+
+// remoteness orders the partitions for a search. The distance to a centre is not enough: odd vectors pull it away from
+// the usual ones, and these stay there when nearer centres appear. Such a partition is wide, so its radius counts too.
+// For the inner product, long vectors matter. They lie in wide partitions, and reach far beyond their centres.
+func (s *scan) remoteness(c centre) float32 {
+	if s.productLength > 0 {
+		return distance(s.query, c) - (c.squares + float32(s.productLength*c.radius))
+	}
+	return distance(s.query, c) - float32(c.radius*c.radius)
 }
 
 // lookUp estimates the few vectors that pass the filter. It sorts their homes, so it enters each partition once.
@@ -207,16 +210,16 @@ func (s *scan) addAll(blocks iter.Seq2[[]byte, []byte], low float64) {
 	}
 }
 
-// enter prepares the estimates for a partition. It reports whether the query is within the rounding of its centre.
-// Then the order of the partitions says nothing.
-func (s *scan) enter(p number) (isBlurred bool) {
+// enter prepares the estimates for a partition. It reports whether the query is within its radius, or within the
+// rounding of its centre. The order of such partitions says nothing.
+func (s *scan) enter(p number) (isInside bool) {
 	c := s.centreOfPartition(p)
 	d := distance(s.query, c)
 	unit, sum := roundedDifference(s.difference, s.query, c, d)
 	s.sum, s.base = sum, s.offset+float64(s.factor*float64(d))
 	s.perSum = 2 * s.factor * float64(unit)
 	s.perUnit = 2 * s.factor * errorPerFactor * s.deviations * math.Sqrt(float64(d))
-	return d < float32(c.scale*c.scale)*float32(s.dimensions)
+	return d < max(c.radius*c.radius, float32(c.scale*c.scale)*float32(s.dimensions))
 }
 
 // estimate takes at most one block of the current partition. Separate loops let the processor overlap the postings.

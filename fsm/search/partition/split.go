@@ -164,7 +164,8 @@ type target struct {
 	number          number
 	centre          centre
 	slots, maxSlots int
-	postings        []byte // that it gets
+	postings        []byte  // that it gets
+	strayDistance   float32 // the greatest among them
 }
 
 // targetsOf returns the successors and the nearest other partitions that do not drain. It adds one if there is none.
@@ -176,14 +177,15 @@ func (x *Index) targetsOf(d drain) (targets []target) {
 	}
 	from, to := x.span(centreItem)
 	usualSlots, rank := x.maxSlots()*7/8, 0
-	for p := range x.byDistance(middle, from, to, 0) {
+	for p := range x.sorted(from, to, func(c centre) float32 { return distance(middle, c) }) {
 		rank++
-		switch {
-		case d.successor != 0 && (p == d.successor || p == d.successor+1):
-			targets = append(targets, target{p, x.centreOfPartition(p), x.slots(p), max(usualSlots, d.slots*3/4), nil})
-		case rank <= neighbours:
-			targets = append(targets, target{p, x.centreOfPartition(p), x.slots(p), usualSlots, nil})
+		maxSlots := usualSlots
+		if d.successor != 0 && (p == d.successor || p == d.successor+1) {
+			maxSlots = max(usualSlots, d.slots*3/4)
+		} else if rank > neighbours {
+			continue
 		}
+		targets = append(targets, target{number: p, centre: x.centreOfPartition(p), slots: x.slots(p), maxSlots: maxSlots})
 	}
 	return targets
 }
@@ -198,10 +200,11 @@ func (x *Index) move(d drain, members []member) {
 	for _, m := range members {
 		x.Count(len(targets) * x.dimensions / 1024)
 		var best *target
-		least := math.Inf(1)
+		least, nearest := math.Inf(1), math.Inf(1)
 		for i := range targets {
 			t := &targets[i]
 			cost := float64(distance(m.vector, t.centre))
+			nearest = min(nearest, cost)
 			if t.slots+len(t.postings)/x.postingBytes >= t.maxSlots {
 				cost = (cost + 1) * math.MaxFloat32
 			}
@@ -210,8 +213,13 @@ func (x *Index) move(d drain, members []member) {
 			}
 		}
 		best.postings = append(best.postings, x.encode(m.Label, m.vector, best.centre)...)
+		usual := min(float32(nearest), best.centre.radius*best.centre.radius)
+		if far := distance(m.vector, best.centre); far > strayFactor*usual {
+			best.strayDistance = max(best.strayDistance, far)
+		}
 	}
 	for _, t := range targets {
+		x.widen(t.number, t.strayDistance)
 		x.push(t.number, t.slots, t.postings)
 	}
 	if x.slots(d.number) > 0 {

@@ -159,10 +159,28 @@ func (x *Index) Add(l Label, blob []byte) {
 	if !found {
 		p = x.addCentre(encodeCentre(v, 0))
 	}
-	slots := x.slots(p)
-	x.push(p, slots, x.encode(l, v, x.centreOfPartition(p)))
+	slots, c := x.slots(p), x.centreOfPartition(p)
+	posting := x.encode(l, v, c)
+	if d := distance(v, c); d > strayFactor*float32(c.radius*c.radius) {
+		x.widen(p, d)
+	}
+	x.push(p, slots, posting)
 	if slots >= x.maxSlots() {
 		x.noteSize(p, slots+1)
+	}
+}
+
+// A vector is a stray if the square of its distance from its centre is so many times that of the radius, or of the
+// distance to a nearer centre that was full. A search would come to it too late.
+const strayFactor = 4
+
+// widen lets the radius of a partition that does not drain reach a stray. distance is a square.
+func (x *Index) widen(p number, distance float32) {
+	value, _ := x.items.Item(nameOf(centreItem, p))
+	if radius := float32(math.Sqrt(float64(distance))); radius > floatAt(value, radiusAt) {
+		value = slices.Clone(value)
+		appendFloat(value[:radiusAt], radius)
+		x.items.SetItem(nameOf(centreItem, p), value)
 	}
 }
 
