@@ -549,7 +549,10 @@ func (t *typeTest) exchangeWith(redis *redisConn) {
 		t.ask(redis, "FLUSHALL")
 		writes := []Command{t.example("k", pickOf(t.rng, 200, 100_000))}[:round/2%2]
 		for range 60 {
-			writes = append(writes, next())
+			// After VADD with CAS, Redis 8.6 may leave the attributes out of its own DUMP.
+			if c := next(); !slices.ContainsFunc(c.Args, func(arg []byte) bool { return bytes.EqualFold(arg, []byte("CAS")) }) {
+				writes = append(writes, c)
+			}
 		}
 		for _, c := range writes {
 			applyAlone(s, c)

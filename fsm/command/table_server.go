@@ -275,7 +275,7 @@ var hotkeysCommand = container("hotkeys", "8.6.0", "Contains the commands that f
 	},
 	{
 		Name: "start", Arity: -2, Flags: hotkeysFlags, Since: "8.6.0", Complexity: "O(1)", Tips: hotkeysTips,
-		Syntax: "[METRICS <count:integer [CPU] [NET]>] [COUNT k:integer] [DURATION seconds:integer] " +
+		Syntax: "METRICS <count:integer [CPU] [NET]> [COUNT k:integer] [DURATION seconds:integer] " +
 			"[SAMPLE ratio:integer] [SLOTS <count:integer slot:integer ...>]",
 		Summary:     "Begins to count the time and the bytes of commands by their keys.",
 		Differences: "Each node counts the commands of its own clients. SLOTS is refused.",

@@ -29,9 +29,9 @@ func Type() *datatype.Type {
 			"start":      {"-", "[a", "(b", "[e1"},
 			"end":        {"+", "[c", "(e2", "[e10"},
 		},
-		Example: "for i = 0, ARGV[1] / 600 do " +
+		Example: "for i = 0, ARGV[1] / 240 do " +
 			"redis.call('vadd', KEYS[1], 'VALUES', 2, i % 17 - 8, i % 23 - 11, 'e' .. i, " +
-			`'SETATTR', '{"n":' .. i .. ',"s":"' .. string.rep('s', 380) .. '"}') end`,
+			`'SETATTR', '{"n":' .. i .. ',"s":"' .. string.rep('s', 20) .. '"}') end`,
 	}
 }
 
