@@ -73,6 +73,12 @@ func (b *Backup) needsConverter(ctx context.Context, s State, upTo uint64) (does
 
 var errEnough = errors.New("no more entries are needed")
 
+// endsCommands reports whether no commands can follow an entry. The converter would refuse a higher level than its own.
+func endsCommands(e raft.Entry) bool {
+	level, isRise := fsm.EntryLevel(e.Data)
+	return applier.IsEffects(e) || e.Type == raft.EntryCommand && isRise && level > fsm.LevelEffects
+}
+
 // readBeforeEffects also ends at a damaged file. The replay reports that, with the moment before it.
 func (b *Backup) readBeforeEffects(ctx context.Context, s State, upTo uint64, visit func([]raft.Entry) error) error {
 	term := b.heads[s].meta.Term
@@ -81,7 +87,7 @@ func (b *Backup) readBeforeEffects(ctx context.Context, s State, upTo uint64, vi
 			return errMixedTerms
 		}
 		term = entries[len(entries)-1].Term
-		switch i := slices.IndexFunc(entries, applier.IsEffects); {
+		switch i := slices.IndexFunc(entries, endsCommands); {
 		case i < 0:
 			return visit(entries)
 		case i > 0:

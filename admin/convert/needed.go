@@ -20,7 +20,9 @@ func IsNeeded(dir wal.Dir, heapBytes int64) (bool, error) {
 	case err != nil || !log.Exists || log.IsConverted:
 		return false, err
 	case log.Level > 0 && log.Level < fsm.LevelEffects: // a log of any version has no level before its first write
-		return true, nil
+		// The converter cannot read a newer state. That comes from "state copy", which leaves no commands after it.
+		level, _ := snapshotLevel(dir) // the converter reports damage
+		return level <= fsm.LevelEffects, nil
 	}
 	if level, err := snapshotLevel(dir); err != nil || level >= fsm.LevelEffects {
 		return false, err
