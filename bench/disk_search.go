@@ -113,8 +113,8 @@ func (t *trial) besideVectorSets(d *dataset, quantization string) {
 		if redis == nil {
 			continue
 		}
-		similar := vsim()
-		for ef, theirs := float64(neighbours), 0.0; theirs < recall*bestRecall && ef < maxEF && t.err == nil; ef *= 1.25 {
+		similar, wanted := vsim(), recall*bestRecall
+		for ef, theirs := float64(neighbours), 0.0; theirs < wanted && ef < maxEF && t.err == nil; ef *= 1.25 {
 			options := []string{"EF", strconv.Itoa(int(ef))}
 			if percent < 100 {
 				options = append(options, "FILTER", fmt.Sprint(".n < ", percent), "FILTER-EF", "1000000")

@@ -345,11 +345,13 @@ func TestVectorsFindThemselvesAfterOddOnes(t *testing.T) {
 			for id := range uint64(count) {
 				v, centre := normal(rng, odd.dimensions, 0.2), centres[rng.IntN(30)*odd.dimensions:]
 				for i := range v {
-					if v[i] += centre[i]; id < uint64(odd.count) {
+					v[i] += centre[i]
+					if id < uint64(odd.count) {
 						v[i] = v[i]*odd.factor + odd.shift
 					}
 				}
-				if m.set(Label{ID: id}, m.blobOf(v)); (id+1)%batch == 0 {
+				m.set(Label{ID: id}, m.blobOf(v))
+				if (id+1)%batch == 0 {
 					m.drainAll()
 				}
 			}

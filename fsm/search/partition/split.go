@@ -185,7 +185,8 @@ func (x *Index) targetsOf(d drain) (targets []target) {
 		} else if rank > neighbours {
 			continue
 		}
-		targets = append(targets, target{number: p, centre: x.centreOfPartition(p), slots: x.slots(p), maxSlots: maxSlots})
+		c := x.centreOfPartition(p)
+		targets = append(targets, target{number: p, centre: c, slots: x.slots(p), maxSlots: maxSlots})
 	}
 	return targets
 }
