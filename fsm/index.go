@@ -199,10 +199,14 @@ func (c *searchCall) Random() uint64        { return c.random() }
 
 func (c *searchCall) Defaults() search.Defaults {
 	s := c.store
-	return search.Defaults{
+	defaults := search.Defaults{
 		Dialect: s.limit(searchDialect), Scorer: index.Scorer(s.settings.text(searchScorer)),
-		TimeoutMs: s.limit(searchTimeout), TanhFactor: s.limit(searchTanhFactor),
+		TanhFactor: s.limit(searchTanhFactor),
 	}
+	if s.settings[searchOnTimeout] == 1 {
+		defaults.TimeoutMs = s.limit(searchTimeout)
+	}
+	return defaults
 }
 
 func (c *searchCall) MayRead(prefixes []string) bool { return c.mayAccess(prefixes, acl.Read) }

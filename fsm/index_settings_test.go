@@ -39,6 +39,9 @@ func TestSearchesObeyTheSettings(t *testing.T) {
 		applyAlone(s, commandIn(0, "HSET", fmt.Sprint(i), "t", fmt.Sprint("word", i)))
 	}
 	wantReplies(t, s,
+		"FT.SEARCH i %%%word12%%% SORTBY t", "word0",
+		"FT.SEARCH i %%%word12%%% SORTBY t TIMEOUT 1", "Timeout limit was reached",
+		"REDOUBT SET search-on-timeout fail", "OK",
 		"FT.SEARCH i %%%word12%%% SORTBY t", "Timeout limit was reached",
 		"FT.SEARCH i %%%word12%%% SORTBY t TIMEOUT 0", "word0")
 }

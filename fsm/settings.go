@@ -55,10 +55,11 @@ const (
 	searchTanhFactor  = 29
 	idmpDuration      = 30 // in seconds
 	idmpMaxSize       = 31
+	searchOnTimeout   = 32 // 1: searchTimeout gives an error; 0: it ends no search, because no result may be a part
 )
 
 // settingCount is the number of settings. A new one comes last.
-const settingCount = 32
+const settingCount = 33
 
 // hashedSettings are those in Hash. The others are limits. A node keeps them for the time when it leads, and
 // skips one that it does not know.
@@ -70,7 +71,7 @@ var hashedSettings = [...]uint8{
 
 // searchSettings change, and are in Hash, only from levelSearchSettings on. An older member would skip them, and give
 // other answers.
-var searchSettings = [...]uint8{searchDialect, searchScorer, searchTimeout, searchTanhFactor}
+var searchSettings = [...]uint8{searchDialect, searchScorer, searchTimeout, searchOnTimeout, searchTanhFactor}
 
 const levelSearchSettings = 7
 
@@ -86,6 +87,7 @@ const (
 	channels
 	yesOrNo
 	scorerName
+	returnOrFail
 )
 
 // settingRows define the names and the valid values of the settings. alias is the name of the
@@ -125,10 +127,11 @@ var settingRows = [settingCount]struct {
 	maxOnDisk:         {},
 	searchDialect:     {"search-default-dialect", "", 1, number, 1, 4},
 	searchScorer:      {"search-default-scorer", "", 0, scorerName, 0, math.MaxInt64},
-	searchTimeout:     {"search-timeout", "", 0, number, 0, math.MaxInt64},
+	searchTimeout:     {"search-timeout", "", 500, number, 0, math.MaxInt64},
 	searchTanhFactor:  {"search-bm25std-tanh-factor", "", 4, number, 1, 10_000},
 	idmpDuration:      {"stream-idmp-duration", "", rdb.DefaultIDMPSeconds, number, 1, rdb.MaxIDMPSeconds},
 	idmpMaxSize:       {"stream-idmp-maxsize", "", rdb.DefaultIDMPSize, number, 1, rdb.MaxIDMPSize},
+	searchOnTimeout:   {"search-on-timeout", "", 0, returnOrFail, 0, 1},
 }
 
 // automatic is the value auto of a memoryLimit. The limit then follows from other settings.
@@ -136,10 +139,11 @@ const automatic = -1
 
 // settingWords are the values of settings that have a few, by number.
 var settingWords = map[settingForm][]string{
-	policy:     policyNames(),
-	channels:   {0: "resetchannels", 1: "allchannels"},
-	yesOrNo:    {0: "no", 1: "yes"},
-	scorerName: search.DefaultScorers,
+	policy:       policyNames(),
+	channels:     {0: "resetchannels", 1: "allchannels"},
+	yesOrNo:      {0: "no", 1: "yes"},
+	scorerName:   search.DefaultScorers,
+	returnOrFail: {0: "return", 1: "fail"},
 }
 
 func defaultSettings() (s Settings) {
@@ -333,7 +337,7 @@ func parseSetting(setting int, text string) (n int64, why string) {
 			return 0, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
 		}
 		return int64(classes), ""
-	case policy, channels, yesOrNo, scorerName:
+	case policy, channels, yesOrNo, scorerName, returnOrFail:
 		words := settingWords[row.form]
 		if i := slices.IndexFunc(words, func(word string) bool { return strings.EqualFold(word, text) }); i >= 0 {
 			return int64(i), ""

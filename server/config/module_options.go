@@ -26,6 +26,10 @@ func optionsOfTheCluster() []Option {
 		{Name: "DEFAULT_SCORER", Parameter: "search-default-scorer", Help: "The scorer of a query that names none."},
 		{Name: "TIMEOUT", Parameter: "search-timeout", Help: "The TIMEOUT of a query that names none. 0 is no limit."},
 		{
+			Name: "ON_TIMEOUT", Parameter: "search-on-timeout",
+			Help: "With fail, search-timeout gives an error. With return, the search goes on until it is whole.",
+		},
+		{
 			Name: "BM25STD_TANH_FACTOR", Parameter: "search-bm25std-tanh-factor",
 			Help: "The scorer BM25STD.TANH divides by it.",
 		},
@@ -55,8 +59,7 @@ func ofSearch() []*Family {
 		family(Limited, "A cursor ends after 300 seconds without a read, so no longer time is accepted.",
 			withOptions("CURSOR_MAX_IDLE", "search-cursor-max-idle", strconv.Itoa(maxCursorIdleMs), longCount),
 		).refusing(idlesLonger),
-		family(Fixed, "A search that reaches its TIMEOUT or lacks memory gives an error, never a part of the result.",
-			withOptions("ON_TIMEOUT", "search-on-timeout", "fail", oneOf("fail return")),
+		family(Fixed, "A search that lacks memory gives an error, never a part of the result.",
 			withOptions("ON_OOM", "search-on-oom", "fail", oneOf("fail return ignore"))),
 		family(Fixed, "The rules for words, stems and positions cannot be changed, and search has no extensions.",
 			withOptions("MINSTEMLEN", "search-min-stem-len", "4", positive),
