@@ -105,37 +105,37 @@ func loadUncompressed(r *rdb.ModuleReader, visit func(sample)) {
 	}
 }
 
-func (u *rule) save(w *rdb.ModuleWriter) {
-	w.Text(u.destination)
-	for _, n := range [...]int64{u.durationMs, u.alignMs, int64(u.kind), u.openMs} {
+func (r *rule) save(w *rdb.ModuleWriter) {
+	w.Text(r.destination)
+	for _, n := range [...]int64{r.durationMs, r.alignMs, int64(r.kind), r.openMs} {
 		w.Unsigned(uint64(n))
 	}
-	saveBool(w, u.count > 0)
-	main, other := u.main, u.other
-	if u.count == 0 && u.hasExtremes() {
+	saveBool(w, r.count > 0)
+	main, other := r.main, r.other
+	if r.count == 0 && r.hasExtremes() {
 		main, other = -math.MaxFloat64, math.MaxFloat64
 	}
 	w.Double(main)
 	switch {
-	case u.hasExtremes():
+	case r.hasExtremes():
 		w.Double(other)
-	case u.kind == ofFirst:
-		saveBool(w, u.count == 0)
-	case u.kind == ofAverage:
-		w.Double(float64(u.count))
-		saveBool(w, u.isMean)
-	case u.hasSquares():
+	case r.kind == ofFirst:
+		saveBool(w, r.count == 0)
+	case r.kind == ofAverage:
+		w.Double(float64(r.count))
+		saveBool(w, r.isMean)
+	case r.hasSquares():
 		w.Double(other)
-		w.Unsigned(u.count)
-	case u.kind == ofTimeWeighted:
-		w.Unsigned(uint64(u.previous.ms))
-		w.Double(u.previous.value)
-		bucket := u.of(max(u.openMs, 0))
-		for _, ms := range [...]int64{bucket.from, bucket.end(), u.firstMs, u.lastMs} {
+		w.Unsigned(r.count)
+	case r.kind == ofTimeWeighted:
+		w.Unsigned(uint64(r.previous.ms))
+		w.Double(r.previous.value)
+		bucket := r.of(max(r.openMs, 0))
+		for _, ms := range [...]int64{bucket.from, bucket.end(), r.firstMs, r.lastMs} {
 			w.Unsigned(uint64(ms))
 		}
-		saveBool(w, !u.hasPrevious)
-		w.Unsigned(u.count)
+		saveBool(w, !r.hasPrevious)
+		w.Unsigned(r.count)
 		saveBool(w, false) // it is not reversed
 	}
 }
