@@ -56,9 +56,10 @@ type scan struct {
 
 	query            []float32 // rotated
 	productLength    float32   // of that query, if the metric is the inner product
-	offset, factor   float64   // turn the result of the formula of encode into a distance
-	deviations       float64   // how many standard errors the bounds are away from the estimate
-	stageEnd, passed int       // postings that pass the filter
+	usualRadius      float32
+	offset, factor   float64 // turn the result of the formula of encode into a distance
+	deviations       float64 // how many standard errors the bounds are away from the estimate
+	stageEnd, passed int     // postings that pass the filter
 
 	// Of the current partition.
 	difference            []int8
@@ -132,6 +133,7 @@ func (s *scan) run() {
 	s.Count(min(s.stageEnd, s.Len())) // in advance, so that a quick attempt ends before it has done much
 	s.addAll(s.blocks(extreme), math.Inf(-1))
 	from, to := s.items.Rank([]byte{centreItem}), s.items.Rank([]byte{drainingItem + 1})
+	s.usualRadius = s.medianRadius(from, to)
 	limit, end := math.Inf(1), s.items.Rank([]byte{homeItem})
 	for p := range s.sorted(from, to, s.remoteness) {
 		isInside := s.enter(p)
@@ -153,14 +155,37 @@ func (s *scan) run() {
 	}
 }
 
-// remoteness orders the partitions for a search. The distance to a centre is not enough: odd vectors pull it away from
-// the usual ones, and these stay there when nearer centres appear. Such a partition is wide, so its radius counts too.
-// For the inner product, long vectors matter. They lie in wide partitions, and reach far beyond their centres.
+// medianRadius returns that of some centres.
+func (x *Index) medianRadius(from, to int) float32 {
+	if from == to {
+		return 0
+	}
+	x.Allocate(4 * (to - from))
+	radii := make([]uint32, 0, to-from) // the bits have the same order
+	for _, value := range x.items.Items(from, to) {
+		radii = append(radii, math.Float32bits(x.centreOf(value).radius))
+	}
+	slices.Sort(radii)
+	return math.Float32frombits(radii[len(radii)/2])
+}
+
+// width is the square of the radius of a partition that is much wider than most, and else 0. Odd vectors have pulled
+// its centre away from the usual ones, which stay there when nearer centres appear. To count all radii would cost
+// embeddings of words 4 % of their recall.
+func (s *scan) width(c centre) float32 {
+	if c.radius > 2*s.usualRadius {
+		return c.radius * c.radius
+	}
+	return 0
+}
+
+// remoteness orders the partitions for a search. For the inner product, long vectors matter. They lie in wide
+// partitions, and reach far beyond their centres.
 func (s *scan) remoteness(c centre) float32 {
 	if s.productLength > 0 {
 		return distance(s.query, c) - (c.squares + float32(s.productLength*c.radius))
 	}
-	return distance(s.query, c) - float32(c.radius*c.radius)
+	return distance(s.query, c) - float32(s.width(c))
 }
 
 // lookUp estimates the few vectors that pass the filter. It sorts their homes, so it enters each partition once.
@@ -210,7 +235,7 @@ func (s *scan) addAll(blocks iter.Seq2[[]byte, []byte], low float64) {
 	}
 }
 
-// enter prepares the estimates for a partition. It reports whether the query is within its radius, or within the
+// enter prepares the estimates for a partition. It reports whether the query is within its width, or within the
 // rounding of its centre. The order of such partitions says nothing.
 func (s *scan) enter(p number) (isInside bool) {
 	c := s.centreOfPartition(p)
@@ -219,7 +244,7 @@ func (s *scan) enter(p number) (isInside bool) {
 	s.sum, s.base = sum, s.offset+float64(s.factor*float64(d))
 	s.perSum = 2 * s.factor * float64(unit)
 	s.perUnit = 2 * s.factor * errorPerFactor * s.deviations * math.Sqrt(float64(d))
-	return d < max(c.radius*c.radius, float32(c.scale*c.scale)*float32(s.dimensions))
+	return d < max(s.width(c), float32(c.scale*c.scale)*float32(s.dimensions))
 }
 
 // estimate takes at most one block of the current partition. Separate loops let the processor overlap the postings.
