@@ -250,11 +250,12 @@ func replyAndSteps(s *Store, line string) (reply string, steps int64) {
 
 func TestTheFeedHasTheTimeOfEachSample(t *testing.T) {
 	for line, want := range map[string]string{
-		"TS.ADD k * 1":                    "ts.add k 1000 1",
-		"TS.MADD k 1 1 k * 2 k 1 3 x 1 1": "ts.madd k 1 1; ts.madd k 1000 2; ts.add:dest of sums",
-		"TS.INCRBY n 2 LABELS a b":        "ts.incrby n 2 TIMESTAMP 1000 LABELS a b",
-		"TS.DECRBY k 2 TIMESTAMP *":       "ts.decrby k 2 TIMESTAMP 1000",
-		"TS.DELETERULE k sums":            "TS.DELETERULE k sums; ts.deleterule:dest of sums",
+		"TS.ADD k * 1":                     "ts.add k 1000 1",
+		"TS.MADD k 1 1 k * 2 k 1 3 x 1 1":  "ts.madd k 1 1; ts.madd k 1000 2; ts.add:dest of sums",
+		"TS.INCRBY n 2 LABELS a b":         "ts.incrby n 2 TIMESTAMP 1000 LABELS a b",
+		"TS.DECRBY k 2 TIMESTAMP *":        "ts.decrby k 2 TIMESTAMP 1000",
+		"TS.INCRBY n 2 LABELS timestamp *": "ts.incrby n 2 TIMESTAMP 1000 LABELS timestamp *",
+		"TS.DELETERULE k sums":             "TS.DELETERULE k sums; ts.deleterule:dest of sums",
 	} {
 		s, feed := newest(Config{}), &heard{}
 		storeWith(t, s, "TS.CREATE k", "TS.CREATE sums", "TS.CREATERULE k sums AGGREGATION sum 10").Listen(feed)

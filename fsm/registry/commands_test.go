@@ -43,7 +43,8 @@ func TestTable(t *testing.T) {
 // arity.
 func TestSyntaxAgreesWithArity(t *testing.T) {
 	Commands.Each(func(s *command.Spec) {
-		if s.Container() || s.Name == "quit" { // quit ignores its arguments
+		// QUIT ignores its arguments. As in Redis, HOTKEYS START has its own error for a missing METRICS.
+		if s.Container() || s.Name == "quit" || s.Name == "hotkeys|start" {
 			return
 		}
 		least, open := countArguments(s.Arguments)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/datatype"
 	"redoubt/resp"
 )
@@ -190,12 +191,16 @@ func addToLast(c datatype.Call, sign float64) {
 	s, options := editorOf(c.Edit(args[1])), arguments{c, args[3:]}
 	x := sample{c.DateMs(), s.last.value + float64(sign*c.Float(args[2], "ERR TSDB: invalid increase/decrease value"))}
 	var fed [][]byte
-	if option, found := options.after("timestamp"); !found {
-		fed = slices.Insert(withTime(c, args[1:], 2, 2, x.ms), 2, []byte("TIMESTAMP"))
-	} else if at := len(args) - 1 - len(option.rest); option.option("*") {
-		fed = withTime(c, args[1:], at, at+1, x.ms)
-	} else {
+	option, found := options.after("timestamp")
+	at := len(args) - 1 - len(option.rest)
+	isLabels := func(arg []byte) bool { return command.OptionIs(arg, "labels") }
+	switch {
+	case found && !option.option("*"):
 		x.ms = option.time(errTimestamp)
+	case found && !slices.ContainsFunc(args[3:at], isLabels):
+		fed = withTime(c, args[1:], at, at+1, x.ms)
+	default: // a label keeps its value, and the first TIMESTAMP counts
+		fed = slices.Insert(withTime(c, args[1:], 2, 2, x.ms), 2, []byte("TIMESTAMP"))
 	}
 	c.RefuseIf(x.ms < s.last.ms, "TSDB: timestamp must be equal to or higher than the maximum existing timestamp")
 	c.RefuseIf(math.IsNaN(s.last.value), "ERR TSDB: cannot increment/decrement NaN value")
