@@ -30,6 +30,7 @@ func (c *checker) checkSettings() {
 			subject = fmt.Sprintf("%s %.100q", name, values[name])
 		}
 		switch verdict, why := config.Compare(name, values[name]); verdict {
+		case config.Fits:
 		case config.Refused:
 			c.add(Fails, "setting", subject, why)
 		case config.Ignored:
