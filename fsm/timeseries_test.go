@@ -65,15 +65,15 @@ func (m *seriesModel) buckets(
 ) (all [][2]float64) {
 	times, values := slices.Sorted(maps.Keys(m.samples)), []float64(nil)
 	times = slices.DeleteFunc(times, func(ms int64) bool { return ms < from || ms > to })
-	if isReverse {
-		slices.Reverse(times)
-	}
 	start := func(ms int64) int64 { return max(ms-(ms+durationMs*alignMs-alignMs)%durationMs, 0) }
 	for i, ms := range times {
 		values = append(values, m.samples[ms])
 		if i+1 == len(times) || start(times[i+1]) != start(ms) {
 			all, values = append(all, [2]float64{float64(start(ms)), modelAggregations[kind](values)}), nil
 		}
+	}
+	if isReverse {
+		slices.Reverse(all)
 	}
 	return all
 }
@@ -84,16 +84,11 @@ func lineOf(db int, format string, args ...any) Command {
 
 func wantSamples(t *testing.T, s *Store, c Command, want [][2]float64) {
 	t.Helper()
-	var got [][2]float64
-	lines := strings.Split(applyAlone(s, c), "\r\n")
-	for i := 2; i+1 < len(lines); i += 3 {
-		ms, _ := strconv.ParseFloat(lines[i][1:], 64)
-		value, _ := strconv.ParseFloat(lines[i+1][1:], 64)
-		got = append(got, [2]float64{ms, value})
+	isNear := func(a, b [2]float64) bool {
+		return a[0] == b[0] && (math.Abs(a[1]-b[1]) < 1e-9 || math.IsNaN(a[1]) && math.IsNaN(b[1]))
 	}
-	isNear := func(a, b [2]float64) bool { return a[0] == b[0] && math.Abs(a[1]-b[1]) < 1e-9 }
-	if lines[0][0] != '*' || !slices.EqualFunc(got, want, isNear) {
-		t.Fatalf("%s replies %s %v, want %v", quoteCommand(c.Args), lines[0], got, want)
+	if got := samplesOf(t, s, c); !slices.EqualFunc(got, want, isNear) {
+		t.Fatalf("%s replies %v, want %v", quoteCommand(c.Args), got, want)
 	}
 }
 
@@ -166,6 +161,80 @@ func TestTimeSeriesFollowAPlainModel(t *testing.T) {
 			m.trim()
 		}
 		checkStore(t, s)
+	}
+}
+
+const allAggregations = "min max sum avg count first last range std.p std.s var.p var.s twa countnan countall"
+
+// samplesOf returns the pairs of a time and a value in the reply to a range.
+func samplesOf(t *testing.T, s *Store, c Command) (samples [][2]float64) {
+	t.Helper()
+	lines := strings.Split(applyAlone(s, c), "\r\n")
+	if lines[0][0] != '*' {
+		t.Fatalf("%s replies %s", quoteCommand(c.Args), lines[0])
+	}
+	for i := 2; i+1 < len(lines); i += 3 {
+		ms, _ := strconv.ParseFloat(lines[i][1:], 64)
+		value, _ := strconv.ParseFloat(lines[i+1][1:], 64)
+		samples = append(samples, [2]float64{ms, value})
+	}
+	return samples
+}
+
+// A twin without a retention gets the same samples in the order of their times. The results of its rules are right.
+func TestRulesDependOnNeitherOrderNorRetention(t *testing.T) {
+	seed := cmp.Or(*compatSeed, rand.Uint64())
+	t.Logf("replay with -compat.seed=%d", seed)
+	rng := rand.New(rand.NewPCG(seed, 0))
+	for _, bucketMs := range []int64{7, 100, 1000, 100_000} {
+		retentionMs := 20 + rng.Int64N(300)
+		s := storeWith(t, newest(Config{}), fmt.Sprint("TS.CREATE k DUPLICATE_POLICY last RETENTION ", retentionMs))
+		twin := storeWith(t, newest(Config{}), "TS.CREATE k")
+		for kind := range strings.FieldsSeq(allAggregations) {
+			lines := []string{"TS.CREATE " + kind, fmt.Sprint("TS.CREATERULE k ", kind, " AGGREGATION ", kind, " ", bucketMs)}
+			storeWith(t, s, lines...)
+			storeWith(t, twin, lines...)
+		}
+		samples, lastMs := map[int64]float64{}, retentionMs
+		for range 600 {
+			ms := lastMs + pickOf(rng, 1, 0, rng.Int64N(30), -rng.Int64N(retentionMs), -retentionMs)
+			if rng.IntN(50) == 0 {
+				ms = lastMs + 2*retentionMs
+			}
+			samples[ms], lastMs = float64(rng.IntN(999))/7, max(lastMs, ms)
+			storeWith(t, s, fmt.Sprint("TS.ADD k ", ms, " ", samples[ms]))
+		}
+		for _, ms := range slices.Sorted(maps.Keys(samples)) {
+			storeWith(t, twin, fmt.Sprint("TS.ADD k ", ms, " ", samples[ms]))
+		}
+		for kind := range strings.FieldsSeq(allAggregations) {
+			all := lineOf(0, "TS.RANGE %s - + LATEST", kind)
+			wantSamples(t, s, all, samplesOf(t, twin, all))
+		}
+		checkStore(t, s)
+	}
+}
+
+func TestAReverseRangeHasTheSameBuckets(t *testing.T) {
+	s := storeWith(t, newest(Config{}), "TS.CREATE k",
+		"TS.MADD k 1 nan k 22 1 k 25 2 k 27 nan k 51 nan k 70 8 k 71 3 k 75 90 k 120 4 k 121 5")
+	for kind := range strings.FieldsSeq(strings.Replace(allAggregations, "twa", "", 1)) {
+		for _, options := range []string{"", "EMPTY", "EMPTY FILTER_BY_VALUE 0 9", "EMPTY FILTER_BY_TS 22 70 121"} {
+			want := samplesOf(t, s, lineOf(0, "TS.RANGE k - + AGGREGATION %s 10 %s", kind, options))
+			slices.Reverse(want)
+			wantSamples(t, s, lineOf(0, "TS.REVRANGE k - + AGGREGATION %s 10 %s", kind, options), want)
+		}
+	}
+}
+
+func TestTheVarianceDoesNotDependOnTheLevel(t *testing.T) {
+	for _, level := range []int64{0, 1e3, 1e9, -1e12} {
+		s := storeWith(t, newest(Config{}), "TS.CREATE k", "TS.CREATE v", "TS.CREATERULE k v AGGREGATION var.p 10")
+		for ms := range int64(4) {
+			storeWith(t, s, fmt.Sprint("TS.ADD k ", ms, " ", level+ms))
+		}
+		wantSamples(t, s, lineOf(0, "TS.RANGE k - + AGGREGATION var.p 10"), [][2]float64{{0, 1.25}})
+		wantSamples(t, s, lineOf(0, "TS.RANGE v - + LATEST"), [][2]float64{{0, 1.25}})
 	}
 }
 
@@ -273,8 +342,7 @@ func TestTheFeedHasTheTimeOfEachSample(t *testing.T) {
 // Each kind of rule moves in the middle of a bucket.
 func TestRulesGoOnAfterAnExport(t *testing.T) {
 	s := storeWith(t, newest(Config{}), "TS.CREATE source")
-	const kinds = "min max sum avg count first last range std.p std.s var.p var.s twa countnan countall"
-	for kind := range strings.FieldsSeq(kinds) {
+	for kind := range strings.FieldsSeq(allAggregations) {
 		storeWith(t, s, "TS.CREATE "+kind, "TS.CREATERULE source "+kind+" AGGREGATION "+kind+" 10")
 	}
 	storeWith(t, s, "TS.MADD source 3 1 source 12 5 source 14 nan source 15 -2.5")

@@ -53,15 +53,15 @@ func plus(ms, durationMs int64) int64 { return ms + min(durationMs, maxMs-ms) }
 // end is the first time after the span.
 func (p span) end() int64 { return plus(p.to, 1) }
 
-// accumulator has the samples of one bucket. It holds no more than the module does, so it can move in the middle of a
-// bucket.
+// accumulator has the samples of one bucket. It holds what the module does, so it can move in the middle of a bucket.
 type accumulator struct {
 	kind  aggregation
 	count uint64 // of the samples that the kind takes; RESTORE makes it 1 if only "not 0" matters
 	// main is the sum, the count, the greatest, the first or the last value, or the area below the line.
 	// other is the least value, or the sum of squares.
 	main, other float64
-	isMean      bool // the sum was too large for a double, so main has the average
+	spread      float64 // the sum of the squared distances from the mean, after Welford
+	isMean      bool    // the sum was too large for a double, so main has the average
 
 	// For ofTimeWeighted. The area reaches from firstMs to lastMs. If the neighbours of the bucket are known, these are
 	// its edges.
@@ -97,6 +97,9 @@ func (a *accumulator) add(x sample, edgeMs int64) {
 	case ofTimeWeighted:
 		a.addArea(x, edgeMs)
 	default:
+		if n := float64(a.count); !isFirst {
+			a.spread += float64((v - a.main/(n-1)) * (v - (a.main+v)/n))
+		}
 		a.main += v
 		a.other += float64(v * v)
 	}
@@ -177,11 +180,20 @@ func (a *accumulator) value() float64 {
 	return a.main
 }
 
-// variance rounds as the module does. But it is never negative.
-func (a *accumulator) variance(isOfSample bool) float64 {
+// varianceOfSums rounds as the module does. It loses all digits if the values are large and close to each other.
+func (a *accumulator) varianceOfSums() float64 {
 	n := float64(a.count)
 	mean := a.main / n
-	variance := max((a.other-2*a.main*a.main/n+float64(mean*mean*n))/n, 0)
+	return max((a.other-2*a.main*a.main/n+float64(mean*mean*n))/n, 0)
+}
+
+// variance has the last digits of the module wherever its first six are right. So both sides of a move stay equal.
+func (a *accumulator) variance(isOfSample bool) float64 {
+	n := float64(a.count)
+	variance := max(a.spread/n, 0)
+	if ofSums := a.varianceOfSums(); math.Abs(ofSums-variance) <= variance/1e6 {
+		variance = ofSums
+	}
 	switch {
 	case !isOfSample:
 		return variance

@@ -12,7 +12,8 @@
 // Invariant: the head has a sample, unless the series has none.
 //
 // Invariant: no command shows a sample that the retention has passed, or brings it back. So it does not matter when
-// its chunk is removed, and a copy with other chunks behaves in the same way.
+// its chunk is removed, and a copy with other chunks behaves in the same way. A rule still counts such a sample in its
+// bucket (compaction.go).
 //
 // # Rules
 //

@@ -152,7 +152,7 @@ func loadTime(r *rdb.ModuleReader) int64 {
 }
 
 func loadRule(r *rdb.ModuleReader, text func() []byte) rule {
-	u := rule{destination: text()}
+	u := newRule(text())
 	u.durationMs = loadTime(r)
 	if r.Version >= withAlignment {
 		u.alignMs = loadTime(r)
@@ -182,6 +182,7 @@ func (a *accumulator) load(r *rdb.ModuleReader) {
 		a.count, a.isMean = uint64(count), r.Version >= withMean && r.Unsigned() != 0
 	case a.hasSquares():
 		a.other, a.count = r.Double(), r.Unsigned()
+		a.spread = a.varianceOfSums() * float64(a.count)
 	case a.kind == ofTimeWeighted:
 		a.previous = sample{loadTime(r), r.Double()}
 		_, _, a.firstMs, a.lastMs = r.Unsigned(), r.Unsigned(), loadTime(r), loadTime(r)

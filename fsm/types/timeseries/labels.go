@@ -311,13 +311,9 @@ type reduction struct {
 }
 
 func (r *reduction) reply(c datatype.Call, q *query, keys [][]byte) {
-	const accumulatorBytes, positionBytes = 80, 48
-	each := *q
-	if q.isReverse && (q.kind == ofFirst || q.kind == ofLast) { // in a group these do not depend on the direction
-		each.isReverse, each.count = false, math.MaxInt64
-	}
+	const accumulatorBytes, positionBytes = 88, 48
 	for _, key := range keys {
-		for x := range each.result(c, key, opened(c.Read(key))) {
+		for x := range q.result(c, key, opened(c.Read(key))) {
 			c.Count(1)
 			i, found := r.positions[x.ms]
 			if !found {

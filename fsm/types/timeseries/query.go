@@ -159,15 +159,21 @@ func (q *query) passes(x sample) bool {
 // bucket.
 type bucketWalk struct {
 	*query
-	series    *series
-	yield     func(sample) bool
-	lastValue float64 // for empty buckets
+	series  *series
+	yield   func(sample) bool
+	earlier sample // the last number before the empty buckets that the walk has reached
 }
 
 func (w *bucketWalk) run(samples iter.Seq[sample]) {
 	a, bucket := accumulator{kind: w.kind}, nothing
 	isWeighted := w.kind == ofTimeWeighted
-	w.lastValue = nan()
+	w.earlier = sample{maxMs, nan()}
+	switch { // first and last go by the time
+	case w.isReverse && w.kind == ofFirst:
+		a.kind = ofLast
+	case w.isReverse && w.kind == ofLast:
+		a.kind = ofFirst
+	}
 	var entryMs, exitMs int64
 	for x := range samples {
 		if !bucket.has(x.ms) {
@@ -217,8 +223,10 @@ func (w *bucketWalk) edges(bucket span) (fromMs, toMs int64) {
 func (w *bucketWalk) end(a *accumulator, bucket span) bool {
 	switch {
 	case a.count > 0:
-		w.lastValue = a.value()
-		return w.emit(bucket, w.lastValue)
+		if !w.isReverse {
+			w.earlier.value = a.value()
+		}
+		return w.emit(bucket, a.value())
 	case w.withEmpty:
 		value, _ := w.emptyValues(bucket)
 		return w.emit(bucket, value(bucket))
@@ -273,7 +281,10 @@ func (w *bucketWalk) emptyValues(around span) (_ func(bucket span) float64, isKn
 	case w.kind == ofSum || w.kind.counts():
 		value = 0
 	case w.kind == ofLast:
-		value = w.lastValue
+		if w.isReverse && w.earlier.ms >= around.from {
+			w.lookAhead(around.from - 1)
+		}
+		value = w.earlier.value
 	case w.kind == ofTimeWeighted:
 		ms, _ := w.edges(around)
 		before, hasBefore := w.series.before(ms)
@@ -285,4 +296,16 @@ func (w *bucketWalk) emptyValues(around span) (_ func(bucket span) float64, isKn
 		}
 	}
 	return func(span) float64 { return value }, w.kind != ofTimeWeighted
+}
+
+// lookAhead finds the last number of the query up to a time, which a reverse walk has not reached.
+func (w *bucketWalk) lookAhead(toMs int64) {
+	rest := *w.query
+	rest.to, rest.isLatest, w.earlier = toMs, false, sample{-1, nan()}
+	for x := range rest.filtered(nil, nil, w.series) {
+		if !math.IsNaN(x.value) {
+			w.earlier = x
+			return
+		}
+	}
 }

@@ -15,12 +15,21 @@ type rule struct {
 	buckets
 	openMs int64 // the start of the open bucket, or noBucket
 	accumulator
+
+	// A late sample makes the rule compute its bucket again, but the retention may have removed the beginning of that.
+	// passedMs is the time of the last removed sample, or noBucket. passed has the removed samples of its bucket.
+	passedMs int64
+	passed   accumulator
 }
 
 const (
 	noBucket  = -1
-	ruleBytes = 144
+	ruleBytes = 240
 )
+
+func newRule(destination []byte) rule {
+	return rule{destination: destination, openMs: noBucket, passedMs: noBucket}
+}
 
 // rules returns copies, so they outlast changes.
 func (s *series) rules() (all []rule) {
@@ -35,16 +44,36 @@ func (s *series) rules() (all []rule) {
 		for _, n := range r.times() {
 			*n = in.Varint()
 		}
-		r.count, r.kind = in.Uvarint(), aggregation(in.Byte())
-		r.isMean, r.hasPrevious = in.Byte() != 0, in.Byte() != 0
-		r.main, r.other, r.previous.value = readFloat(&in), readFloat(&in), readFloat(&in)
+		r.accumulator = readAccumulator(&in)
+		if r.passedMs != noBucket {
+			r.passed = readAccumulator(&in)
+		}
 		all = append(datatype.Grow(s, all, 1, ruleBytes), r)
 	}
 	return all
 }
 
-func (r *rule) times() [6]*int64 {
-	return [...]*int64{&r.durationMs, &r.alignMs, &r.openMs, &r.previous.ms, &r.firstMs, &r.lastMs}
+func (r *rule) times() [4]*int64 {
+	return [...]*int64{&r.durationMs, &r.alignMs, &r.openMs, &r.passedMs}
+}
+
+func readAccumulator(in *wire.Decoder) (a accumulator) {
+	a.previous.ms, a.firstMs, a.lastMs = in.Varint(), in.Varint(), in.Varint()
+	a.count, a.kind = in.Uvarint(), aggregation(in.Byte())
+	a.isMean, a.hasPrevious = in.Byte() != 0, in.Byte() != 0
+	a.main, a.other, a.spread, a.previous.value = readFloat(in), readFloat(in), readFloat(in), readFloat(in)
+	return a
+}
+
+func appendAccumulator(b []byte, a *accumulator) []byte {
+	for _, ms := range [...]int64{a.previous.ms, a.firstMs, a.lastMs} {
+		b = binary.AppendVarint(b, ms)
+	}
+	b = append(binary.AppendUvarint(b, a.count), byte(a.kind), flagIf(a.isMean, 1), flagIf(a.hasPrevious, 1))
+	for _, f := range [...]float64{a.main, a.other, a.spread, a.previous.value} {
+		b = appendFloat(b, f)
+	}
+	return b
 }
 
 func (s *editor) setRules(all []rule) {
@@ -60,8 +89,10 @@ func (s *editor) setRules(all []rule) {
 		for _, n := range r.times() {
 			b = binary.AppendVarint(b, *n)
 		}
-		b = append(binary.AppendUvarint(b, r.count), byte(r.kind), flagIf(r.isMean, 1), flagIf(r.hasPrevious, 1))
-		b = appendFloat(appendFloat(appendFloat(b, r.main), r.other), r.previous.value)
+		b = appendAccumulator(b, &r.accumulator)
+		if r.passedMs != noBucket {
+			b = appendAccumulator(b, &r.passed)
+		}
 	}
 	s.edit.SetItem(rulesItem, b)
 }
@@ -149,137 +180,13 @@ func renamed(c datatype.Call, from, to []byte) {
 	}
 }
 
-// Compaction.
-
-// update is what a change of the source means for a destination. It waits, because only one edit can be open.
-type update struct {
-	destination []byte
-	removed     span
-	samples     []sample
-	isClosing   bool // a later sample has closed the bucket, so the destination may ignore its value
-}
-
-var nothing = span{0, -1}
-
-// compact lets each rule follow a change of the source. It drops a rule that has an update but no destination.
-func (s *editor) compact(c datatype.Call, key []byte, follow func(*rule) update) (updates []update) {
-	if !s.hasRules {
-		return nil
-	}
-	rules := s.rules()
-	kept := rules[:0]
-	for i := range rules {
-		if u := follow(&rules[i]); len(u.samples) > 0 || u.removed != nothing {
-			u.destination = rules[i].destination
-			if !isLinked(c, key, u.destination) {
-				continue
-			}
-			updates = append(datatype.Grow(c, updates, 1, ruleBytes), u)
-		}
-		kept = append(kept, rules[i])
-	}
-	s.setRules(kept)
-	return updates
-}
-
-// apply ends the edit of the source.
-func apply(c datatype.Call, updates []update) {
-	for _, u := range updates {
-		s := editorOf(c.Edit(u.destination))
-		s.remove(u.removed)
-		for _, x := range u.samples {
-			if x.ms >= s.firstKeptMs() && !(u.isClosing && s.ignores(x, keepLast)) {
-				s.put(x, keepLast)
-			}
-		}
-		s.save()
-		s.edit.SetEvent("ts.add:dest")
-	}
-}
-
-// appended follows a sample that is later than all others.
-func (r *rule) appended(x sample) update {
-	u := update{removed: nothing, isClosing: true}
-	if startMs := r.of(x.ms).from; startMs > r.openMs {
-		if r.count > 0 {
-			r.leave(x, r.of(r.openMs).end())
-			u.samples = []sample{{r.openMs, r.value()}}
-		}
-		r.openMs, r.accumulator = startMs, r.following()
-	}
-	r.add(x, r.openMs)
-	return u
-}
-
-// inserted follows any other sample.
-func (r *rule) inserted(s *series, ms int64) update {
-	if bucket := r.of(ms); !bucket.has(s.last.ms) {
-		return update{removed: nothing, samples: r.appendResult(nil, s, bucket)}
-	}
-	r.reopen(s)
-	return update{removed: nothing}
-}
-
-// removed follows the removal of a span, which ends no later than the sample that was the last one.
-func (r *rule) removed(s *series, p span, oldLastMs int64) update {
-	first, last, oldOpen := r.of(p.from), r.of(p.to), r.of(oldLastMs)
-	u, openMs := update{removed: span{first.from, last.to}}, int64(0)
-	if !s.isEmpty() {
-		openMs = r.of(s.last.ms).from
-		u.removed.from = min(u.removed.from, openMs) // a closed bucket may open again
-	}
-	if last == oldOpen {
-		r.reopen(s)
-	}
-	for _, bucket := range slices.Compact([]span{first, last}) {
-		if bucket.from < openMs {
-			u.samples = r.appendResult(u.samples, s, bucket)
-		}
-	}
-	return u
-}
-
-// reopen makes the bucket of the last sample the open one.
-func (r *rule) reopen(s *series) {
-	r.openMs, r.accumulator = noBucket, accumulator{kind: r.kind}
-	if !s.isEmpty() {
-		bucket := r.of(s.last.ms)
-		r.openMs, r.accumulator = bucket.from, r.accumulate(s, bucket)
-	}
-}
-
-func (r *rule) accumulate(s *series, bucket span) accumulator {
-	a := accumulator{kind: r.kind}
-	if a.kind == ofTimeWeighted {
-		a.previous, a.hasPrevious = s.before(bucket.from)
-	}
-	for x := range s.between(bucket, false) {
-		a.add(x, bucket.from)
-	}
-	return a
-}
-
-// appendResult appends the sample of a closed bucket, if that has one.
-func (r *rule) appendResult(samples []sample, s *series, bucket span) []sample {
-	a := r.accumulate(s, bucket)
-	if a.count == 0 {
-		return samples
-	}
-	if a.kind == ofTimeWeighted {
-		if next, found := s.after(bucket.to); found {
-			a.leave(next, bucket.end())
-		}
-	}
-	return append(samples, sample{bucket.from, a.value()})
-}
-
 // Commands.
 
 func createRule(c datatype.Call) {
 	args := arguments{c, c.Args()[3:]}
 	from, to := c.Args()[1], c.Args()[2]
 	args.refuseArityIf(len(args.rest) > 4 || !args.option("aggregation"))
-	r := rule{destination: to, openMs: noBucket}
+	r := newRule(to)
 	r.kind, r.durationMs = args.aggregation()
 	if len(args.rest) > 0 {
 		r.alignMs = args.time("ERR TSDB: Couldn't parse alignTimestamp")
@@ -291,7 +198,10 @@ func createRule(c datatype.Call) {
 	destination := existing(c, to)
 	c.RefuseIf(len(destination.linkedRules(c, to)) > 0, "ERR TSDB: the destination key already has a dst rule")
 	c.RefuseIf(isFed(destination, to), "ERR TSDB: the destination key already has a src rule")
-	setRules(c, from, append(source.linkedRules(c, from), r), "ts.createrule:src")
+	purged := editorOf(c.Edit(from))
+	purged.purge() // the new rule must not see what the retention has passed
+	purged.save()
+	setRules(c, from, append(existing(c, from).linkedRules(c, from), r), "ts.createrule:src")
 	setSource(c, to, from, "ts.createrule:dest")
 	c.OK()
 }

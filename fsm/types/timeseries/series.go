@@ -102,6 +102,13 @@ func (s *series) between(p span, isReverse bool) iter.Seq[sample] {
 	}
 }
 
+// stored returns the series with the samples that the retention has passed but not yet removed. Only rules see them.
+func (s *series) stored() *series {
+	all := &series{Value: s.Value, head: s.head}
+	all.retentionMs = 0
+	return all
+}
+
 func (s *series) chunksOf(p span, isReverse bool) iter.Seq[[]byte] {
 	first, last, head := s.positionOf(p.from), s.positionOf(p.to), s.chunks()
 	end := min(last+1, head)
@@ -177,10 +184,13 @@ func (s *editor) push(x sample) (hasClosed bool) {
 // trim removes some chunks that the retention has passed. One late sample can pass them all, and must not pay for that.
 func (s *editor) trim() {
 	const maxChunks = 16
-	if s.retentionMs > 0 {
-		for range min(s.positionOf(s.firstKeptMs()), maxChunks) {
-			s.change(0, func([]sample) []sample { return nil })
-		}
+	if s.retentionMs == 0 {
+		return
+	}
+	for range min(s.positionOf(s.firstKeptMs()), maxChunks) {
+		samples := s.samplesAt(0)
+		s.pass(samples[len(samples)-1].ms)
+		s.replace(0, samples, func([]sample) []sample { return nil })
 	}
 }
 
@@ -283,4 +293,8 @@ func (s *editor) cut(p span) int {
 }
 
 // purge removes all that the retention has passed. It must precede each change that may lower firstKeptMs.
-func (s *editor) purge() { s.cut(span{0, s.firstKeptMs() - 1}) }
+func (s *editor) purge() {
+	passed := span{0, s.firstKeptMs() - 1}
+	s.pass(passed.to)
+	s.cut(passed)
+}

@@ -100,11 +100,11 @@ func (s *editor) add(c datatype.Call, key []byte, x sample, p policy, fed [][]by
 			"or either current or new value is NaN and DUPLICATE_POLICY is MAX/MIN/SUM")
 		return
 	}
-	updates := s.compact(c, key, func(r *rule) update {
+	updates := s.compact(c, key, x.ms, func(r *rule) update {
 		if isLast {
 			return r.appended(x)
 		}
-		return r.inserted(&s.series, x.ms)
+		return update{removed: nothing, samples: r.recompute(&s.series, span{x.ms, x.ms})}
 	})
 	s.save()
 	if fed != nil {
@@ -230,7 +230,7 @@ func del(c datatype.Call) {
 	}
 	p.to = min(p.to, lastMs)
 	c.Int(int64(s.remove(p)))
-	updates := s.compact(c, key, func(r *rule) update { return r.removed(&s.series, p, lastMs) })
+	updates := s.compact(c, key, p.from, func(r *rule) update { return r.removed(&s.series, p) })
 	s.save()
 	apply(c, updates)
 }
