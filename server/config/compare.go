@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"strings"
 
 	"redoubt/fsm"
@@ -25,7 +24,7 @@ const (
 func Compare(name, value string) (v Verdict, why string) {
 	s := Default()
 	s.Voters = 3
-	name = cmp.Or(namesOfValkey[name], name)
+	name, value = fromValkey(name, value)
 	row, isRow := Find(name)
 	p, isParameter := parameters()[name]
 	switch {
@@ -33,8 +32,6 @@ func Compare(name, value string) (v Verdict, why string) {
 		return Refused, "In place of " + name + ", " + directives[name] + "."
 	case !exists(name):
 		return Ignored, "redoubt does not know this name: leave it out of the file of settings."
-	case name == "log-format" && value != "json":
-		return Ignored, "Valkey has other formats under this name: leave it out of the file of settings."
 	case isParameter:
 		return s.compareParameter(p, name, value)
 	case isRow && (row.Secret || value == ""):

@@ -125,7 +125,7 @@ func (s *Settings) assign(a assignment) error {
 	case "loadmodule":
 		return s.loadModule(a)
 	}
-	a.name = cmp.Or(namesOfValkey[a.name], a.name)
+	a.name, a.value = fromValkey(a.name, a.value)
 	row, ok := Find(a.name)
 	if !ok {
 		return s.assignOfRedis(a)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -213,3 +214,11 @@ func exists(name string) bool {
 
 // namesOfValkey has the settings for which Valkey has another name.
 var namesOfValkey = map[string]string{"primaryauth": "masterauth", "primaryuser": "masteruser"}
+
+// fromValkey returns our words for a setting that Valkey spells differently.
+func fromValkey(name, value string) (_, _ string) {
+	if name == "log-format" && (strings.EqualFold(value, "legacy") || strings.EqualFold(value, "logfmt")) {
+		return name, "text"
+	}
+	return cmp.Or(namesOfValkey[name], name), value
+}

@@ -18,6 +18,8 @@ func TestFlagsOfRedis(t *testing.T) {
 		{"--appendfsync no --fsync no", "appendfsync", "no"},
 		{"--loglevel WARNING", "log-level", "warn"},
 		{"--loglevel verbose", "loglevel", "verbose"},
+		{"--log-format legacy", "log-format", "text"},
+		{"--log-format logfmt", "log-format", "text"},
 		{"--log-level error", "loglevel", "nothing"},
 		{"--shutdown-timeout 90", "shutdown-timeout", "90"},
 		{"--search-on-oom fail", "search-on-oom", "fail"},
