@@ -276,7 +276,12 @@ func TestVectorSetsMoveBothWaysWithRedis(t *testing.T) {
 	}
 }
 
-func TestVectorSetsWithoutAGraphMoveOnlyToRedoubt(t *testing.T) {
+type uncounted struct{}
+
+func (uncounted) Count(int)    {}
+func (uncounted) Allocate(int) {}
+
+func TestVectorSetsWithoutAGraphNeedOneForRedis(t *testing.T) {
 	test := newVectorSetTest(t).withRedis()
 	fillVectorSet(test.ours, 1000, test.clustered(8), "Q8")
 	linked := payloads(test.store)["k"]
@@ -284,6 +289,13 @@ func TestVectorSetsWithoutAGraphMoveOnlyToRedoubt(t *testing.T) {
 	bare := payloads(test.store)["k"]
 	if reply := test.ask(test.redis, "RESTORE", "k", "0", bare); reply[0] != '-' {
 		t.Errorf("Redis replies %q to a set without a graph", reply)
+	}
+	var w rdb.Writer
+	w.Module(test.dataType.Module, test.dataType.RDBVersion, rdb.MaxPayloadBytes, func(w *rdb.ModuleWriter) {
+		test.read(bare, func(r *rdb.ModuleReader) { test.dataType.ForRedis(uncounted{}, r, w) })
+	})
+	if string(w.Payload()) != linked {
+		t.Error("the graph that is added later is another one")
 	}
 	test.store = newest(Config{})
 	test.ours("RESTORE", "k", "0", bare)

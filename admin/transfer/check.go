@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -178,11 +179,6 @@ func (t *target) checkRoom(s *snapshot) error {
 	if err := t.needsDatabase(s.highestDB); err != nil {
 		return err
 	}
-	if !t.info.isRedoubt() {
-		if err := s.checkForRedis(); err != nil {
-			return err
-		}
-	}
 	now, err := t.askInfo()
 	least := s.bytes
 	if !now.isRedoubt() { // Redis stores numbers in fewer bytes
@@ -193,6 +189,24 @@ func (t *target) checkRoom(s *snapshot) error {
 			megabytes(least), t.addr, megabytes(limit))
 	}
 	return err
+}
+
+// checkIDMP refuses a target that would forget ids of IDMP too early. Redis does not tell its replicas which limits a new
+// stream has got.
+func checkIDMP(source, target *link) error {
+	if source.info.isRedoubt() {
+		return nil
+	}
+	names := []string{"stream-idmp-duration", "stream-idmp-maxsize"}
+	wanted, err := source.settings(names...)
+	found, targetErr := target.settings(names...)
+	for _, name := range names {
+		if there, ok := found[name]; ok && number(there) < number(wanted[name]) {
+			return refuse("new streams would forget ids of IDMP that the source still knows: "+
+				"send CONFIG SET %s %s to %s", name, wanted[name], target.addr)
+		}
+	}
+	return errors.Join(err, targetErr)
 }
 
 // nameWhatStays says which users and settings of the source the target lacks. They are not copied,

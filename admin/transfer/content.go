@@ -33,6 +33,8 @@ type content struct {
 
 	header []byte // of a registered type, see datatype.Type.Content
 
+	omission string // the server has more than its DUMP shows; this says what to do
+
 	isModule  bool
 	isDamaged bool // it cannot be read, or it changed its type while it was read
 }
@@ -185,6 +187,8 @@ func difference(source, target *content, nowMs int64) string {
 	switch a, b := source.digest(nowMs), target.digest(nowMs); {
 	case source.isDamaged || target.isDamaged:
 		return "cannot be read"
+	case source.omission != "":
+		return source.omission
 	case a == b:
 		return ""
 	case a == 0:

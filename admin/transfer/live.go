@@ -125,6 +125,9 @@ func (r *live) check() error {
 	if err := checkLoop(from, &to.link); err != nil {
 		return err
 	}
+	if err := checkIDMP(from, &to.link); err != nil {
+		return err
+	}
 	if dbs := from.info.databases(); len(dbs) > 0 {
 		if err := to.needsDatabase(dbs[len(dbs)-1]); err != nil {
 			return err

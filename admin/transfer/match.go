@@ -2,9 +2,12 @@ package transfer
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
+	"redoubt/fsm/rdb"
+	"redoubt/fsm/registry"
 	"redoubt/internal/glob"
 )
 
@@ -109,4 +112,25 @@ func (r *live) refuseCrossing(c dbCommand) error {
 	return refuse("a client of the source has sent %.100q, which uses keys inside and outside of --match. "+
 		"It would not work after the move either. Change that client or the patterns, "+
 		"and copy everything again with --replace=%s", c.args[:min(len(c.args), 4)], r.target.nameOf(h))
+}
+
+// checkPartners refuses a chosen key that works together with one that is not chosen, such as the two of a rule.
+func (s *snapshot) checkPartners(f *rdb.File, e *rdb.Entry) error {
+	t := registry.Named(e.Value.Module)
+	if len(s.match) == 0 || t == nil || t.Partners == nil {
+		return nil
+	}
+	v, _ := rdb.OpenAnyVersion(e.Payload, math.MaxInt32)
+	if e.Long() {
+		v = f.Reread(s.file)
+	}
+	var partners [][]byte
+	_ = v.ReadModule(func(r *rdb.ModuleReader) { partners = t.Partners(r) }) // damage is found where it is loaded
+	for _, partner := range partners {
+		if !s.match.match(string(partner)) {
+			return refuse("the %s %.100q is linked with %.100q, which is outside of --match. "+
+				"That would not work after the move. Remove the link, or add a pattern", t.Title, e.Key, partner)
+		}
+	}
+	return nil
 }

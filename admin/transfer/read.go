@@ -120,7 +120,9 @@ func (l *link) readTogether(keys []key, isLong bool) ([]content, error) {
 			continue
 		}
 		if !isLong {
-			contents[i] = contentOfPayload([]byte(r[1].Str))
+			if contents[i], err = l.contentOfDump(keys[i], []byte(r[1].Str)); err != nil {
+				return nil, err
+			}
 		}
 		if isLong || contents[i].isDamaged {
 			if contents[i], err = l.readLong(keys[i]); err != nil {

@@ -3,6 +3,7 @@ package transfer
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -10,6 +11,7 @@ import (
 	"redoubt/fsm/datatype"
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/registry"
+	"redoubt/resp"
 )
 
 // The types of package registry. In Redis they belong to modules.
@@ -61,6 +63,40 @@ func (c *content) setRegistered(t *datatype.Type, header []byte, data *xxhash.Di
 	c.add(hashOf(data.Sum64(), header))
 }
 
+// contentOfDump is contentOfPayload, but it asks Redis for what its DUMP may have left out.
+func (l *link) contentOfDump(k key, payload []byte) (content, error) {
+	c := contentOfPayload(payload)
+	if c.header == nil || c.isDamaged || l.info.isRedoubt() {
+		return c, nil
+	}
+	v, _ := rdb.OpenAnyVersion(payload, math.MaxInt32)
+	t := registry.Named(v.Module)
+	if t.Omitted == nil {
+		return c, nil
+	}
+	var questions [][]string
+	var remedy string
+	_ = v.ReadModule(func(r *rdb.ModuleReader) { // it has just been read
+		remedy = t.Omitted(r, func(name string, args ...string) {
+			questions = append(questions, append([]string{name, k.name}, args...))
+		})
+	})
+	for page := range slices.Chunk(questions, pageKeys) {
+		replies, err := l.ask(append([][]string{selectDB(k.db)}, page...)...)
+		if err != nil {
+			return c, err
+		}
+		if slices.ContainsFunc(replies[1:], func(v resp.Value) bool { return v.Type == '$' && !v.Null }) {
+			c.omission = remedy
+			break
+		}
+		if err := l.step(func() string { return "reading " + k.String() }); err != nil {
+			return c, err
+		}
+	}
+	return c, nil
+}
+
 // registered builds the value of a module.
 func (b *builder) registered(v *rdb.Value, header []byte) error {
 	t, name := registry.Named(v.Module), b.key.name
@@ -99,7 +135,7 @@ func (r *longReader) registered(typeName string) {
 		return
 	}
 	if payload := r.get("DUMP", r.key.name); r.err == nil && !payload.Null {
-		r.found = contentOfPayload([]byte(payload.Str))
+		r.found, r.err = r.contentOfDump(r.key, []byte(payload.Str))
 	}
 }
 

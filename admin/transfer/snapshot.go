@@ -64,7 +64,7 @@ func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snaps
 		case unknownModule(e) != "" && !p.SkipModules:
 			return refuseModule(e)
 		case e.Value != nil && unknownModule(e) == "":
-			if err := s.add(e); err != nil {
+			if err := errors.Join(s.checkPartners(f, e), s.add(e)); err != nil {
 				return err
 			}
 		}

@@ -130,7 +130,15 @@ func (e refusedError) Unwrap() error { return e.error }
 
 // commit executes commands and stores the next mark, in one transaction. It returns the replies to
 // the commands, or nil if the connection broke after the transaction was executed.
-func (t *target) commit(commands []dbCommand, next mark) ([]resp.Value, error) {
+func (t *target) commit(commands []dbCommand, next mark) (_ []resp.Value, err error) {
+	if !t.info.isRedoubt() { // first, because keepAlive may take the next number meanwhile
+		commands = slices.Clone(commands)
+		for i := range commands {
+			if commands[i], err = t.forRedis(commands[i]); err != nil {
+				return nil, err
+			}
+		}
+	}
 	next.number, next.match, next.owner = t.mark.number+1, t.Match.id(), t.owner
 	store := []string{"SET", t.key, next.String()}
 	if t.lease > 0 {

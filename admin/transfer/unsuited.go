@@ -2,6 +2,8 @@ package transfer
 
 import (
 	"fmt"
+	"math"
+	"slices"
 
 	"redoubt/fsm/datatype"
 	"redoubt/fsm/rdb"
@@ -41,14 +43,53 @@ func (s *snapshot) describeUnsuited() (string, error) {
 		return "", err
 	}
 	return fmt.Sprintf("only redoubt can load these vector sets, which are too large to get the graph of Redis: %s. "+
-		"Copy them with VRANGE, VEMB and VADD", &unsuited), nil
+		"redoubt follow can copy them to Redis", &unsuited), nil
 }
 
-// checkForRedis refuses a snapshot with keys that only redoubt can load.
-func (s *snapshot) checkForRedis() error {
-	text, err := s.describeUnsuited()
-	if text != "" {
-		return refuse("%s", text)
+// forRedis gives RESTORE a payload that Redis can load. It leaves a damaged one, which the target refuses.
+func (p *process) forRedis(c dbCommand) (_ dbCommand, err error) {
+	if c.name() != "RESTORE" || len(c.args) < 4 {
+		return c, nil
 	}
-	return err
+	payload := []byte(c.args[3])
+	v, _ := rdb.OpenAnyVersion(payload, math.MaxInt32)
+	t, isSuited := typeToCheck(v), true
+	if t == nil || v.ReadModule(func(r *rdb.ModuleReader) { isSuited = t.SuitsRedis(r) }) != nil || isSuited {
+		return c, nil
+	}
+	work := longWork{process: p, what: "building the graph of a vector set for Redis"}
+	defer func() {
+		if err = work.err; err != nil {
+			_ = recover() // that of Count
+		}
+	}()
+	var out rdb.Writer
+	v, _ = rdb.OpenAnyVersion(payload, math.MaxInt32)
+	out.Module(v.Module, t.RDBVersion, math.MaxInt32, func(w *rdb.ModuleWriter) {
+		_ = v.ReadModule(func(r *rdb.ModuleReader) { t.ForRedis(&work, r, w) }) // it has just been read
+	})
+	c.args = slices.Clone(c.args)
+	c.args[3] = string(out.Payload())
+	return c, nil
+}
+
+// longWork keeps the connections of a transfer alive while a type works. It ends that work with a panic.
+type longWork struct {
+	*process
+	what  string
+	steps int
+	err   error
+}
+
+func (w *longWork) Allocate(int) {}
+
+func (w *longWork) Count(steps int) {
+	const stepsBetweenLooks = 100_000 // about 10 ms
+	if w.steps += steps; w.steps < stepsBetweenLooks {
+		return
+	}
+	w.steps = 0
+	if w.err = w.step(func() string { return w.what }); w.err != nil {
+		panic(w.err)
+	}
 }

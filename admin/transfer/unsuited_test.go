@@ -38,8 +38,8 @@ func TestVectorSetsWithoutAGraphAreNamed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = s.checkForRedis()
-	if err == nil || !strings.Contains(err.Error(), "bare") || strings.Contains(err.Error(), "linked") {
-		t.Errorf("the error is %v", err)
+	text, err := s.describeUnsuited()
+	if err != nil || !strings.Contains(text, "bare") || strings.Contains(text, "linked") {
+		t.Errorf("the text is %q, and the error %v", text, err)
 	}
 }

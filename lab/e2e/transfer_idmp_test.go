@@ -62,6 +62,18 @@ func TestIIDsAreImported(t *testing.T) {
 	}
 }
 
+func TestAnImportNeedsTheLimitsOfIDMP(t *testing.T) {
+	t.Parallel()
+	p := nodeAlone(t)
+	p.redisAddr, p.redis = runVersion(t, redistest.Redis8, t.TempDir())
+	for _, name := range []string{"stream-idmp-duration", "stream-idmp-maxsize"} {
+		must(t, p.redis, "CONFIG", "SET", name, "1000")
+		p.migrate().ends(exitError, "CONFIG SET "+name+" 1000")
+		must(t, p.node, "CONFIG", "SET", name, "1000")
+	}
+	p.migrate("--cut-over", "--pause", "0").ends(exitOK, "equal")
+}
+
 // A server that lacks IDMP or XNACK still gets the entries, and has the released ones as pending.
 func TestIIDsAndReleasedEntriesGoBack(t *testing.T) {
 	t.Parallel()

@@ -286,6 +286,17 @@ func content(r *rdb.ModuleReader, data func([]byte)) (header []byte) {
 	return fmt.Appendf(nil, "%v %v %v %q", s.settings, s.chunkSize, s.isUncompressed, s.labels)
 }
 
+func partners(r *rdb.ModuleReader) (keys [][]byte) {
+	s := loadSaved(r, uncounted{})
+	for _, u := range s.rules {
+		keys = append(keys, u.destination)
+	}
+	if s.source != nil {
+		keys = append(keys, s.source)
+	}
+	return keys
+}
+
 type uncounted struct{}
 
 func (uncounted) Count(int)    {}

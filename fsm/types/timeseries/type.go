@@ -15,7 +15,7 @@ func Type() *datatype.Type {
 			"ts.add:dest", "ts.createrule:src", "ts.createrule:dest", "ts.deleterule:src", "ts.deleterule:dest",
 		},
 		Labels: eachTerm, Renamed: renamed,
-		RDBVersion: rdbVersion, Save: save, Load: load, Content: content,
+		RDBVersion: rdbVersion, Save: save, Load: load, Content: content, Partners: partners,
 		Samples: map[string][]string{
 			"timestamp": append(times, "*"), "ts": times, "align": times,
 			"from": append(times, "-", "-", "-"), "to": append(times, "+", "+", "+"),

@@ -3,6 +3,7 @@ package vectorset
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"redoubt/fsm/command"
@@ -75,6 +76,7 @@ type addition struct {
 	vector              []float32
 	element, attributes []byte
 	hasAttributes       bool
+	casAt               int // the position of the option CAS, or 0
 }
 
 func parseAddition(c datatype.Call) addition {
@@ -93,6 +95,7 @@ func parseAddition(c datatype.Call) addition {
 	for rest = rest[1:]; len(rest) > 0; rest = rest[1:] {
 		switch option := rest[0]; {
 		case command.OptionIs(option, "CAS"): // it only chooses Redis's thread
+			a.casAt = len(c.Args()) - len(rest)
 		case command.OptionIs(option, "NOQUANT"):
 			a.quantization = noQuant
 		case command.OptionIs(option, "Q8"):
@@ -144,6 +147,11 @@ func add(c datatype.Call) {
 		e.SetItem(nameOf(attributesItem, id), a.attributes)
 	} else if a.hasAttributes {
 		setAttributes(e, id, a.attributes)
+	}
+	if a.casAt > 0 && a.hasAttributes { // a Redis that follows would not save them, see omitted
+		const argumentBytes = 24
+		c.Allocate(len(c.Args()) * argumentBytes)
+		c.Propagate(slices.Concat(c.Args()[1:a.casAt], c.Args()[a.casAt+1:]))
 	}
 	c.Bool(isNew)
 }

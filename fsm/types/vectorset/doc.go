@@ -22,5 +22,6 @@
 //
 // Redis keeps a graph (HNSW), and its RDB form has the links. Load ignores them, and Save builds new ones from the
 // codes and their order alone. If that would take too long or too much memory, Save writes a form that Redis refuses.
-// It never writes a form without links that Redis would take, because VSIM would find nothing there.
+// It never writes a form without links that Redis would take, because VSIM would find nothing there. The process
+// of "redoubt follow" has the time that a node lacks, and adds the graph to such a form.
 package vectorset

@@ -3,6 +3,7 @@ package vectorset
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"redoubt/fsm/datatype"
 	"redoubt/fsm/murmur"
@@ -30,22 +31,33 @@ func (f format) appendMatrixRow(dst []byte, row int) []byte {
 	return dst
 }
 
-func (s set) saveHead(w *rdb.ModuleWriter) {
-	w.Unsigned(uint64(s.dimensions))
-	w.Unsigned(uint64(s.count(elementItem)))
-	w.Unsigned(uint64(s.m)<<8 | uint64(s.quantization))
-	if s.inputDimensions == 0 {
+func (f format) saveHead(c datatype.Counter, w *rdb.ModuleWriter, size, m int) {
+	w.Unsigned(uint64(f.dimensions))
+	w.Unsigned(uint64(size))
+	w.Unsigned(uint64(m)<<8 | uint64(f.quantization))
+	if f.inputDimensions == 0 {
 		w.Unsigned(hasAttributes)
 		return
 	}
 	w.Unsigned(hasAttributes | hasMatrix)
-	w.Unsigned(uint64(s.inputDimensions))
-	w.Chunks(4*s.dimensions*s.inputDimensions, func(yield func([]byte) bool) {
-		s.Allocate(4 * s.inputDimensions)
-		memory := make([]byte, 0, 4*s.inputDimensions)
-		for row := 0; row < s.dimensions && yield(s.appendMatrixRow(memory, row)); row++ {
+	w.Unsigned(uint64(f.inputDimensions))
+	w.Chunks(4*f.dimensions*f.inputDimensions, func(yield func([]byte) bool) {
+		c.Allocate(4 * f.inputDimensions)
+		memory := make([]byte, 0, 4*f.inputDimensions)
+		for row := 0; row < f.dimensions && yield(f.appendMatrixRow(memory, row)); row++ {
 		}
 	})
+}
+
+func saveElement(w *rdb.ModuleWriter, element, attributes []byte, p point, links []uint64) {
+	w.Text(element)
+	w.Text(attributes)
+	w.Text(p.code)
+	w.Unsigned(uint64(len(links) + 1))
+	for _, n := range links {
+		w.Unsigned(n)
+	}
+	w.Unsigned(uint64(math.Float32bits(p.peak))<<32 | uint64(math.Float32bits(p.length)))
 }
 
 // elementsBytes returns a bound for the elements in the RDB form, without reading them. The items of an element are
@@ -80,30 +92,29 @@ func (s set) attributesInOrder() func(id uint64) []byte {
 
 func save(v datatype.Value, w *rdb.ModuleWriter) {
 	s := open(v)
-	s.saveHead(w)
+	s.saveHead(s, w, s.count(elementItem), s.m)
 	if w.OnlyCounts() {
 		w.Chunks(s.elementsBytes(), nil)
 		return
 	}
 	var g *graph
 	if s.canLink() {
-		g = newGraph(s)
+		g = newGraph(s, s.format, s.count(elementItem), func(yield func(point) bool) {
+			for _, value := range s.Items(s.span(pointItem)) {
+				if p, _ := s.pointIn(value); !yield(p) {
+					return
+				}
+			}
+		})
 	}
 	var numbers []uint64
 	rank, attributesOf := 0, s.attributesInOrder()
 	for name, value := range s.Items(s.span(pointItem)) {
 		p, element := s.pointIn(value)
-		w.Text(element)
-		w.Text(attributesOf(idOf(name[1:])))
-		w.Text(p.code)
 		if g != nil {
 			numbers = g.appendLinks(numbers[:0], rank, s.m)
 		}
-		w.Unsigned(uint64(len(numbers) + 1))
-		for _, n := range numbers {
-			w.Unsigned(n)
-		}
-		w.Unsigned(uint64(math.Float32bits(p.peak))<<32 | uint64(math.Float32bits(p.length)))
+		saveElement(w, element, attributesOf(idOf(name[1:])), p, numbers)
 		rank++
 	}
 }
@@ -232,4 +243,33 @@ func suitsRedis(r *rdb.ModuleReader) (isLinked bool) {
 		_, _, _, isLinked = s.next()
 	}
 	return isLinked
+}
+
+// omitted looks for attributes. Redis 8.6 does not count those of VADD with CAS, and saves none while its count is 0.
+func omitted(r *rdb.ModuleReader, ask func(name string, args ...string)) (remedy string) {
+	s := readHead(r)
+	for range s.size {
+		if element, _, _, _ := s.next(); s.flags&hasAttributes == 0 {
+			ask("VGETATTR", string(element))
+		}
+	}
+	return "Redis leaves its attributes out of each copy: add one element with SETATTR and without CAS, and copy again"
+}
+
+// addGraph is for the first copy of a follow. VADD cannot replace it, because it would round each vector once more.
+func addGraph(c datatype.Counter, r *rdb.ModuleReader, w *rdb.ModuleWriter) {
+	s := readHead(r)
+	var elements, attributes [][]byte
+	var points []point
+	for range s.size {
+		element, text, p, _ := s.next()
+		p.code = slices.Clone(p.code)
+		elements, attributes = append(elements, slices.Clone(element)), append(attributes, slices.Clone(text))
+		points = append(points, p)
+	}
+	g := newGraph(c, s.format, len(points), slices.Values(points))
+	s.saveHead(c, w, len(points), s.m)
+	for rank, p := range points {
+		saveElement(w, elements[rank], attributes[rank], p, g.appendLinks(nil, rank, s.m))
+	}
 }

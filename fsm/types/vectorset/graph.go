@@ -2,6 +2,7 @@ package vectorset
 
 import (
 	"cmp"
+	"iter"
 	"math"
 	"slices"
 
@@ -9,7 +10,8 @@ import (
 	"redoubt/fsm/murmur"
 )
 
-// graph has the links that Redis needs in its RDB form (HNSW; Malkov and Yashunin, 2016). It lives only during Save.
+// graph has the links that Redis needs in its RDB form (HNSW; Malkov and Yashunin, 2016). It lives only while that form is
+// written.
 //
 // The index cannot give these links. Those between nearest neighbours never leave a cluster, and they would depend on
 // the history of the value. So the nodes are added in a shuffled order, and the early ones get the long links. No link
@@ -58,18 +60,17 @@ func (f format) graphBytes(size int) int {
 	return size * (nodeBytes + f.codeBytes())
 }
 
-func newGraph(s set) *graph {
-	size := s.count(elementItem)
-	s.Allocate(s.graphBytes(size))
-	g := &graph{Counter: s, format: s.format, points: make([]point, size), visits: make([]int32, size)}
+// newGraph copies the codes of the points.
+func newGraph(c datatype.Counter, f format, size int, points iter.Seq[point]) *graph {
+	c.Allocate(f.graphBytes(size))
+	g := &graph{Counter: c, format: f, points: make([]point, size), visits: make([]int32, size)}
 	g.nodes = make([]int32, size)
 	for i := range g.nodes {
 		j := murmur.Sum64(nil, uint64(i)) % uint64(i+1)
 		g.nodes[i], g.nodes[j] = g.nodes[j], int32(i)
 	}
-	rank, codes := 0, make([]byte, 0, size*s.codeBytes())
-	for _, value := range s.Items(s.span(pointItem)) {
-		p, _ := s.pointIn(value)
+	rank, codes := 0, make([]byte, 0, size*f.codeBytes())
+	for p := range points {
 		codes = append(codes, p.code...)
 		p.code = codes[len(codes)-len(p.code):]
 		g.points[g.nodes[rank]] = p

@@ -13,7 +13,8 @@ func Type() *datatype.Type {
 	return &datatype.Type{
 		Kind: 16, Level: 7, Name: "vectorset", Title: "vector set", Group: "vectorset", Module: "vectorset",
 		Commands: append(writes(), reads()...), Info: "vinfo",
-		RDBVersion: rdbVersion, Save: save, Load: load, Content: content, Rebuild: rebuild, SuitsRedis: suitsRedis,
+		RDBVersion: rdbVersion, Save: save, Load: load, Content: content, Rebuild: rebuild,
+		SuitsRedis: suitsRedis, ForRedis: addGraph, Omitted: omitted,
 		Samples: map[string][]string{
 			"element":    {"a", "b", "c", "d", "e1", "e2", "e10"},
 			"blob":       {"\x00\x00\x80?\x00\x00\x00@", "\x00\x00\x40\xc0\xcd\xcc\xcc=", strings.Repeat("\x00", 8)},
