@@ -287,14 +287,9 @@ func (d *idmp) producerCount() (n int) {
 	return n
 }
 
-// idmpInfoPairs is the number of pairs that replyInfo replies.
+// idmpInfoPairs is the number of pairs that replyInfo replies. Only a stream that has used IDMP shows them, because
+// libraries from before Redis 8.6 may fail on them.
 const idmpInfoPairs = 6
-
-// isShown reports whether XINFO STREAM has these pairs. Clients for servers before Redis 8.6 may fail on them.
-func (d *idmp) isShown() bool {
-	dialect := d.c.store.reportedDialect()
-	return d.isStored || dialect == rdb.Redis86 || dialect == rdb.Redis88IDMP
-}
 
 func (d *idmp) replyInfo() {
 	c, s := d.c, d.s

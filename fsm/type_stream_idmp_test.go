@@ -199,15 +199,11 @@ func TestRulesForCommandsThatOlderMembersLack(t *testing.T) {
 	}
 }
 
-func TestXInfoShowsIDMPOnlyWhereClientsCanExpectIt(t *testing.T) {
-	for _, test := range []struct {
-		version, options string
-		want             bool
-	}{{"7.4.0", "", false}, {"7.4.0", "IDMP p i", true}, {"8.6.0", "", true}, {"8.8.0", "", true}} {
-		s := newest(Config{RedisVersion: func() string { return test.version }})
-		reply := applyAlone(s, commandsOf("XADD k "+test.options+" * f v", "XINFO STREAM k")...)
-		if strings.Contains(reply, "idmp-duration") != test.want {
-			t.Errorf("%+v: %q", test, reply)
+func TestXInfoShowsIDMPOnlyForAStreamThatUsesIt(t *testing.T) {
+	for options, want := range map[string]bool{"": false, "IDMP p i": true} {
+		reply := applyAlone(newest(Config{}), commandsOf("XADD k "+options+" * f v", "XINFO STREAM k")...)
+		if strings.Contains(reply, "idmp-duration") != want {
+			t.Errorf("XADD with %q: %q", options, reply)
 		}
 	}
 }

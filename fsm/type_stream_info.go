@@ -173,7 +173,7 @@ func xinfoStream(c *call) {
 	node := c.store.streamNode()
 	nodes := int64((s.entries + node - 1) / node)
 	d := c.idmpOf(s)
-	c.mapHeader(9 + idmpInfoPairs*countPresent(d.isShown()) + countPresent(!full))
+	c.mapHeader(9 + idmpInfoPairs*countPresent(d.isStored) + countPresent(!full))
 	c.named("length").int(int64(s.entries))
 	c.named("radix-tree-keys").int(nodes)
 	c.named("radix-tree-nodes").int(nodes + 1)
@@ -181,7 +181,7 @@ func xinfoStream(c *call) {
 	c.named("max-deleted-entry-id").id(s.deleted)
 	c.named("entries-added").int(int64(s.added))
 	c.named("recorded-first-entry-id").id(s.first())
-	if d.isShown() {
+	if d.isStored {
 		d.replyInfo()
 	}
 	if full {

@@ -58,7 +58,7 @@ func TestSettingChangesReportedVersion(t *testing.T) {
 		if got := w.do(t, "HELLO 2"); !strings.Contains(got, "\r\n"+version+"\r\n") {
 			t.Errorf("HELLO lacks %s: %s", version, got)
 		}
-		w.want(t, "EVAL return(redis.REDIS_VERSION) 0", "$5\r\n7.4.0\r\n")
+		w.want(t, "EVAL return(redis.REDIS_VERSION) 0", "$5\r\n8.6.0\r\n")
 		w.want(t, "CONFIG SET redis-version 8.10.1", "+OK\r\n")
 	}
 	if got := w.do(t, "CONFIG SET redis-version 8"); !strings.Contains(got, "three numbers") {
@@ -97,7 +97,7 @@ func TestInfo(t *testing.T) {
 	}
 	_, port, _ := strings.Cut(in.addr, ":")
 	for name, want := range map[string]string{
-		"redis_version": "7.4.0", "redoubt_version": "test", "redis_mode": "standalone", "tcp_port": port,
+		"redis_version": "8.6.0", "redoubt_version": "test", "redis_mode": "standalone", "tcp_port": port,
 		"connected_clients": "1", "maxclients": "10000", "blocked_clients": "0", "maxmemory": "1073741824", "maxmemory_human": "1.00G",
 		"loading": "0", "aof_enabled": "1", "rdb_bgsave_in_progress": "0", "total_connections_received": "1",
 		"rejected_connections": "0", "keyspace_hits": "1", "keyspace_misses": "1", "evicted_keys": "0", "total_error_replies": "2",

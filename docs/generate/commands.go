@@ -62,13 +62,13 @@ func commandsPage() ([]byte, error) {
 redoubt answers %d commands, byte for byte as Redis 7.2 does unless a difference is noted. A command
 that it [does not have](#what-redoubt-does-not-have) gets Redis's error for an unknown command.
 "redoubt cli help COMMAND" and COMMAND DOCS give the syntax of each. [SEARCH.md](SEARCH.md) explains JSON and search.
-INFO and HELLO report version 7.4.0, by which libraries choose their commands. The setting redis-version changes that.
+INFO and HELLO report version 8.6.0, by which libraries choose their commands. The setting redis-version changes that.
 
 - A **write** goes through the log; the reply means that a majority has it on disk.
 - A **read** is linearizable on every node and does not go through the log.
 - A command of the **session** is answered by the node that holds the connection. Scripts cannot call these
-  commands, except ECHO, PING, SELECT and TIME: a script runs on every node, and must get the same reply
-  on each. Redis allows some of them, such as INFO and PUBSUB. COMMAND INFO shows the flag noscript.
+  commands, except ECHO, PING, SELECT and TIME.
+  Redis allows some of them, such as INFO and PUBSUB. COMMAND INFO shows the flag noscript.
 
 The cluster answers as one server. Keys, scripts, functions, users, messages and the settings of the cluster are
 the same through every node. CLIENT LIST, CLIENT KILL, CLIENT UNBLOCK, PUBSUB and WAIT count the other nodes too.

@@ -9,15 +9,12 @@ import (
 )
 
 const newerMissing = `
-Of later releases, redoubt has only the commands that are listed above. It does not have:
-
-- [Some parts of search](SEARCH.md#what-is-left-out).
-- The arrays of Redis 8.8.
-- The statistics and the migration of slots: CLUSTER SLOT-STATS and CLUSTER MIGRATION.
+It also lacks [some parts of search](SEARCH.md#what-is-left-out). Of later releases it has only the commands above, and not
+the arrays of Redis 8.8.
 `
 
 func writeMissing(b *bytes.Buffer) {
-	b.WriteString("\n## What redoubt does not have\n\nThese are all commands of Redis 7.2 that are not above.\n")
+	b.WriteString("\n## What redoubt does not have\n\nThese are all commands of Redis 8.6 that are not above.\n")
 	b.WriteString("\n| Command | Why |\n|---|---|\n")
 	for _, row := range check.MissingCommands {
 		names := strings.Fields(strings.ToUpper(row.Commands))

@@ -209,8 +209,9 @@ var xinfoCommand = container("xinfo", "5.0.0", "Contains the commands that descr
 	{
 		Name: "stream", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: xinfoKey,
 		Since: "5.0.0", Complexity: "O(P log N), P being the number of producers that use IDMP",
-		Syntax:      "key [FULL [COUNT count:integer]]",
-		Summary:     "Describes a stream.",
-		Differences: "The numbers about Redis's radix tree are estimates. It lacks nacked-count of Redis 8.8.",
+		Syntax:  "key [FULL [COUNT count:integer]]",
+		Summary: "Describes a stream.",
+		Differences: "The numbers about Redis's radix tree are estimates. It lacks nacked-count of Redis 8.8. " +
+			"Only a stream that has used IDMP shows the fields about that.",
 	},
 })

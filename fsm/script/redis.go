@@ -12,8 +12,8 @@ import (
 const (
 	// RedisVersion is the release of Redis whose commands scripts can count on. It is the default of the setting
 	// redis-version, which only changes what clients are told.
-	RedisVersion    = "7.4.0"
-	redisVersionNum = 7<<16 | 4<<8
+	RedisVersion    = "8.6.0"
+	redisVersionNum = 8<<16 | 6<<8
 )
 
 // SHA1 returns the name of a script: the SHA1 of its text in hexadecimal digits.

@@ -7,11 +7,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
+	beforeMove "redoubt/admin/check"
 	"redoubt/internal/await"
 	"redoubt/internal/freeport"
 	"redoubt/resp"
@@ -276,6 +278,20 @@ func TestParametersOfNewerServersAreKnown(t *testing.T) {
 			rules = append(rules, "-"+name.Str)
 		}
 		must(t, ours, rules...)
+	}
+}
+
+func TestOnlyTheListedCommandsOfTheReportedVersionAreMissing(t *testing.T) {
+	t.Parallel()
+	known := flat(must(t, nodeAlone(t).node, "COMMAND", "LIST"))
+	for _, row := range beforeMove.MissingCommands {
+		known = append(known, strings.Fields(row.Commands)...)
+	}
+	_, redis := runVersion(t, redistest.Redis8, t.TempDir())
+	for _, name := range flat(must(t, redis, "COMMAND", "LIST")) {
+		if !slices.Contains(known, strings.ToLower(name)) {
+			t.Errorf("%s is missing, and COMMANDS.md does not say so", name)
+		}
 	}
 }
 
