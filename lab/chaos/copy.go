@@ -7,11 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
+	"reflect"
 	"slices"
 	"strings"
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
+	kinds "redoubt/fsm/keyspace"
+	"redoubt/fsm/rdb"
 	"redoubt/fsm/registry"
 	"redoubt/lab/probe"
 	"redoubt/resp"
@@ -28,6 +32,7 @@ type keyspaceCopy struct {
 
 func newCopy() *keyspaceCopy {
 	store := fsm.New(fsm.Config{})
+	_ = store.RaiseLevel(fsm.HighestLevel) // each Store supports it
 	return &keyspaceCopy{store: store}
 }
 
@@ -131,7 +136,7 @@ func compareValues(ctx context.Context, original, copied keyspace, keys []string
 	}
 	for i, key := range keys {
 		switch {
-		case a[i].Str == b[i].Str:
+		case a[i].Str == b[i].Str, areEqualStreams(a[i].Str, b[i].Str):
 		case strings.HasPrefix(a[i].Str, rdbHash) && strings.HasPrefix(b[i].Str, rdbHash):
 			hashes = append(hashes, []string{"HGETALL", key})
 		default:
@@ -147,6 +152,30 @@ func compareValues(ctx context.Context, original, copied keyspace, keys []string
 		}
 	}
 	return nil
+}
+
+// areEqualStreams compares the DUMPs of two streams with IDMP. It leaves out only the count of duplicates, because a
+// duplicate is no change, and so no copy learns of it.
+func areEqualStreams(a, b string) bool {
+	headA, entriesA := readIDMPStream(a)
+	headB, entriesB := readIDMPStream(b)
+	return headA != nil && reflect.DeepEqual(headA, headB) && slices.Equal(entriesA, entriesB)
+}
+
+// readIDMPStream returns nil for any other value.
+func readIDMPStream(dump string) (head *rdb.Stream, entries []string) {
+	v, ok := rdb.OpenAnyVersion([]byte(dump), math.MaxInt32)
+	if !ok || v.Kind != kinds.Stream {
+		return nil, nil
+	}
+	head, err := v.Stream(func(id rdb.StreamID, fields [][]byte) {
+		entries = append(entries, fmt.Sprintf("%v %q", id, fields))
+	})
+	if err != nil || head.IDMP == nil {
+		return nil, nil
+	}
+	head.IDMP.Duplicates = 0
+	return head, entries
 }
 
 // fields converts a reply to HGETALL.

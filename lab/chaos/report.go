@@ -93,6 +93,9 @@ const (
 	WrongCopy       = "wrong copy" // the copy made by redoubt follow
 	WrongProduct    = "wrong product"
 	WrongSession    = "wrong session"
+	WrongSample     = "wrong sample"
+	WrongVector     = "wrong vector"
+	WrongStream     = "wrong stream"
 	WrongBackup     = "wrong backup"
 	RisingCurve     = "rising curve"
 )

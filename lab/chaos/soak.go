@@ -49,6 +49,9 @@ func newSoakWorkloads(config Config, dir string, now func() int64) []workload {
 	return []workload{
 		newShop(), // first, because it makes room for the others
 		&sessions{notes: newNotes("sessions", WrongSession)},
+		&meters{notes: newNotes("meters", WrongSample)},
+		&embeddings{notes: newNotes("embeddings", WrongVector)},
+		&producers{notes: newNotes("producers", WrongStream)},
 		&bullMQ{notes: newNotes("bullmq", WrongQueue), apps: config.Apps, dir: dir},
 		&requests{notes: newNotes("requests", WrongRequest)},
 		&pipelines{notes: newNotes("pipelines", WrongPipeline)},

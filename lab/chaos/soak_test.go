@@ -27,7 +27,10 @@ func TestSoak(t *testing.T) {
 	if !r.AsExpected() {
 		t.Fatal(r.Violations)
 	}
-	for name, count := range map[string]string{"shop": "compared", "bullmq": "jobs", "backup": "keys restored"} {
+	for name, count := range map[string]string{
+		"shop": "compared", "bullmq": "jobs", "backup": "keys restored",
+		"meters": "compared", "embeddings": "compared", "producers": "compared",
+	} {
 		if r.Workloads[name][count] == 0 {
 			t.Errorf("%s: no %s", name, count)
 		}
