@@ -191,9 +191,9 @@ func TestRulesDependOnNeitherOrderNorRetention(t *testing.T) {
 		s := storeWith(t, newest(Config{}), fmt.Sprint("TS.CREATE k DUPLICATE_POLICY last RETENTION ", retentionMs))
 		twin := storeWith(t, newest(Config{}), "TS.CREATE k")
 		for kind := range strings.FieldsSeq(allAggregations) {
-			lines := []string{"TS.CREATE " + kind, fmt.Sprint("TS.CREATERULE k ", kind, " AGGREGATION ", kind, " ", bucketMs)}
-			storeWith(t, s, lines...)
-			storeWith(t, twin, lines...)
+			rule := fmt.Sprint("TS.CREATERULE k ", kind, " AGGREGATION ", kind, " ", bucketMs)
+			storeWith(t, s, "TS.CREATE "+kind, rule)
+			storeWith(t, twin, "TS.CREATE "+kind, rule)
 		}
 		samples, lastMs := map[int64]float64{}, retentionMs
 		for range 600 {

@@ -191,8 +191,8 @@ func (t *target) checkRoom(s *snapshot) error {
 	return err
 }
 
-// checkIDMP refuses a target that would forget ids of IDMP too early. Redis does not tell its replicas which limits a new
-// stream has got.
+// checkIDMP refuses a target that would forget ids of IDMP too early. Redis does not tell its replicas which limits a
+// new stream has got.
 func checkIDMP(source, target *link) error {
 	if source.info.isRedoubt() {
 		return nil

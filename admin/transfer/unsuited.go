@@ -85,11 +85,13 @@ func (w *longWork) Allocate(int) {}
 
 func (w *longWork) Count(steps int) {
 	const stepsBetweenLooks = 100_000 // about 10 ms
-	if w.steps += steps; w.steps < stepsBetweenLooks {
+	w.steps += steps
+	if w.steps < stepsBetweenLooks {
 		return
 	}
 	w.steps = 0
-	if w.err = w.step(func() string { return w.what }); w.err != nil {
+	w.err = w.step(func() string { return w.what })
+	if w.err != nil {
 		panic(w.err)
 	}
 }

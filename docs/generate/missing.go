@@ -9,8 +9,8 @@ import (
 )
 
 const newerMissing = `
-It also lacks [some parts of search](SEARCH.md#what-is-left-out). Of later releases it has only the commands above, and not
-the arrays of Redis 8.8.
+It also lacks [some parts of search](SEARCH.md#what-is-left-out). Of later releases it has only the commands above,
+and not the arrays of Redis 8.8.
 `
 
 func writeMissing(b *bytes.Buffer) {

@@ -55,8 +55,9 @@ type Type struct {
 	SuitsRedis func(r *rdb.ModuleReader) bool
 	// ForRedis writes such a form as Redis needs it. That may take minutes. It is nil if SuitsRedis is.
 	ForRedis func(c Counter, r *rdb.ModuleReader, w *rdb.ModuleWriter)
-	// Omitted reads an RDB form of Redis, and gives commands that find data which a fault of Redis has left out. They get
-	// the key as their first argument, and reply null if there are none. It returns what the user must do. It may be nil.
+	// Omitted reads an RDB form of Redis, and gives commands that find data which a fault of Redis has left out.
+	// They get the key as their first argument, and reply null if there are none. It returns what the user must do. It
+	// may be nil.
 	Omitted func(r *rdb.ModuleReader, ask func(name string, args ...string)) (remedy string)
 	// Partners reads the beginning of an RDB form, and returns the other keys that the value names. It may be nil.
 	Partners func(r *rdb.ModuleReader) [][]byte

@@ -201,7 +201,7 @@ func ignoredForData() []*Family {
 			parameter("sanitize-dump-payload", "no", oneOf("no yes clients")),
 			parameter("locale-collate", "", anyText)),
 		family(NoEffect,
-			"Scripts are limited by script-max-steps, because all nodes must stop a script at the same place.",
+			"Scripts are limited by script-max-steps.",
 			parameter("busy-reply-threshold lua-time-limit", "5000", longCount)),
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"redoubt/fsm/murmur"
 )
 
-// graph has the links that Redis needs in its RDB form (HNSW; Malkov and Yashunin, 2016). It lives only while that form is
-// written.
+// graph has the links that Redis needs in its RDB form (HNSW; Malkov and Yashunin, 2016). It lives only while that
+// form is written.
 //
 // The index cannot give these links. Those between nearest neighbours never leave a cluster, and they would depend on
 // the history of the value. So the nodes are added in a shuffled order, and the early ones get the long links. No link
