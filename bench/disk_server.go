@@ -22,7 +22,7 @@ type server struct {
 	*cluster.Node
 	cluster    *cluster.Cluster // nil: it is not redoubt
 	term       float64          // in which it was started
-	isPrevious bool             // it runs the release before, for comparison
+	isPrevious bool             // it runs an earlier release, for comparison
 }
 
 // noLimit is the memory of a server without a cgroup.
@@ -80,7 +80,8 @@ func (t *trial) start(s *server) (seconds float64) {
 	seconds = time.Since(began).Seconds()
 	t.check(s.Await(ctx, "to have the highest level", func() bool {
 		status, _ := s.Status() // an error is no level
-		return status.CommandLevel == fsm.HighestLevel || s.isPrevious && status.CommandLevel >= fsm.HighestLevel-1
+		const levelOf030 = 5
+		return status.CommandLevel == fsm.HighestLevel || s.isPrevious && status.CommandLevel >= levelOf030
 	}))
 	s.term = t.info(s, "raft_term")
 	return seconds
