@@ -69,7 +69,8 @@ func bridge(t *testing.T) release {
 
 // level returns the highest command level of a release.
 func (r release) level() uint64 {
-	return map[string]uint64{"0.1": 3, "0.2": 4, "0.3": 5, "0.4": 6}[r.version[:strings.LastIndex(r.version, ".")]]
+	levels := map[string]uint64{"0.1": 3, "0.2": 4, "0.3": 5, "0.4": 6, "0.5": 7}
+	return levels[r.version[:strings.LastIndex(r.version, ".")]]
 }
 
 func parseReleases(t *testing.T, text string) (all []release) {

@@ -75,6 +75,9 @@ func readAll(t *testing.T, addr string) (replies []string) {
 	for _, d := range all {
 		replies = append(replies, fmt.Sprintf("%s: %q", d.read, ask(t, addr, d.read)))
 	}
+	if ask(t, addr, "EXISTS series") == "1" {
+		replies = append(replies, readLevel7(t, addr)...)
+	}
 	return append(replies, readShapes(t, addr)...)
 }
 

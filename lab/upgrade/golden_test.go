@@ -86,10 +86,12 @@ func recordGolden(t *testing.T, from release) {
 	r.must(r.cluster.Start(r.ctx))
 	begin(t, n.Addr)
 	addTypes(t, n.Addr)
+	fillLevel7(t, n.Addr)
 	r.pushToDisk(n)
 	ask(t, n.Addr, "SAVE")
 	run(t, dir, released, "backup", "--to", "backup", "--addr", n.Addr)
 	changeShapes(t, n.Addr)
+	changeLevel7(t, n.Addr)
 	run(t, dir, released, "backup", "--to", "backup", "--addr", n.Addr)
 	// On a machine whose clock is before the time of these data, the dates of expiry move.
 	replies := slices.DeleteFunc(readAll(t, n.Addr), func(line string) bool { return strings.Contains(line, "EXPIRETIME") })
