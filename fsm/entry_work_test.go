@@ -113,19 +113,26 @@ func TestAValueDoesNotVisitEachClientOfACrowdThatHasLeft(t *testing.T) {
 
 func TestOneEntryTriesOnlyAFewLongCommandsOfWaiters(t *testing.T) {
 	slow.Nightly(t)
-	const clients = 200
-	s := storeWithHeap(Config{}, 128, 0)
-	for range 8 {
-		applyAlone(s, commandIn(0, append([]string{"RPUSH", "long"}, slices.Repeat([]string{strings.Repeat("x", 80)}, 50_000)...)...))
+	const elements = 400_000
+	stepsFor := func(clients int) int64 {
+		s := storeWithHeap(Config{}, 128, 0)
+		push := append([]string{"RPUSH", "long"}, slices.Repeat([]string{strings.Repeat("x", 80)}, elements/8)...)
+		for range 8 {
+			applyAlone(s, commandIn(0, push...))
+		}
+		for range clients { // the reply is too long
+			pop := commandIn(0, "BLMPOP", "0", "1", "q", "LEFT", "COUNT", "3000000")
+			pop.Waiting = &Waiting{}
+			applyAlone(s, pop)
+		}
+		applyAlone(s, commandIn(0, "RENAME", "long", "q"))
+		if woken := len(s.takeWoken()); woken != clients {
+			t.Errorf("%d of %d clients must send their commands again", woken, clients)
+		}
+		return int64(s.quota.steps)
 	}
-	for range clients { // the reply is too long
-		pop := commandIn(0, "BLMPOP", "0", "1", "q", "LEFT", "COUNT", "3000000")
-		pop.Waiting = &Waiting{}
-		applyAlone(s, pop)
-	}
-	applyAlone(s, commandIn(0, "RENAME", "long", "q"))
-	if steps, woken := s.quota.steps, len(s.takeWoken()); woken != clients || steps < 10e6 || steps > 30e6 {
-		t.Errorf("%d clients must send their commands again, after %d steps", woken, steps)
+	if one, crowd := stepsFor(1), stepsFor(200); one < elements || crowd > 3*one {
+		t.Errorf("one client takes %d steps, and 200 take %d", one, crowd)
 	}
 }
 
