@@ -229,7 +229,7 @@ clients: ## take client libraries through failovers: go-redis, and those of lab/
 	$(GO) test -count=1 -run 'Clients|Retries|Examples|Sharding' -v ./lab/clients
 
 upgrade: ## upgrade clusters of all releases to this version while clients use them, and try to go back
-	$(GO) test -count=1 -v ./lab/upgrade
+	$(GO) test -count=1 -timeout 1h -v ./lab/upgrade
 
 redis-suite: ## run the tests of Redis itself against three nodes (REDIS_TREE=source, VIA=follower, COLD=yes, UNITS='unit/sort unit/dump'; needs tcl)
 	VIA=$(VIA) COLD=$(COLD) lab/redis-suite.sh $(UNITS)
