@@ -88,6 +88,19 @@ func TestABackfillLeavesTheLastRoomToClients(t *testing.T) {
 	}
 }
 
+// The other keys only have to be passed, and that takes no room.
+func TestASmallIndexFitsIntoTheLastRoom(t *testing.T) {
+	for _, limit := range []int{maxMemory, maxPinned} {
+		s := withHashes(newest(Config{}), 20_000)
+		s.settings[limit] = uint64(s.MemoryBytes() + s.MemoryBytes()/50)
+		applyAlone(s, commandsOf("FT.CREATE i PREFIX 1 k1234 SCHEMA f TAG")...)
+		tickWhileDue(s)
+		if s.StalledIndex() != "" || documentsOf(s) != 11 {
+			t.Errorf("near %s, %d documents are indexed", settingRows[limit].name, documentsOf(s))
+		}
+	}
+}
+
 // A cache is always full, so its backfill must not wait for free memory.
 func TestABackfillEndsInAFullCache(t *testing.T) {
 	for _, policy := range []string{"allkeys-lru", "allkeys-random"} {

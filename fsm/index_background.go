@@ -11,7 +11,8 @@ import (
 // Backfills and moves of vectors advance in entries without commands, which HasBackgroundWork asks for. So the writes
 // of clients come in between. The entry that begins a backfill also advances it, which is enough for a small database.
 
-// backfillDivisor: a backfill leaves 1/backfillDivisor of the memory to clients.
+// backfillDivisor: a backfill leaves 1/backfillDivisor of the memory to clients. A smaller index leaves them as much as
+// it has, because otherwise even an empty one would wait on a node that is nearly full.
 const backfillDivisor = 16
 
 // canBackfill is false while room is short, or an eviction is due. Searches are complete meanwhile, but slower.
@@ -23,9 +24,14 @@ func (s *executor) hasRoomForBackfill() bool {
 	return s.hasDiskForIndexes(s.disk.BackgroundBytes) && s.hasMemoryForBackfill()
 }
 
-// hasMemoryForBackfill is true for a cache, which is always full but makes room.
+// hasMemoryForBackfill needs a backfill. It is true for a cache, which is always full but makes room.
 func (s *executor) hasMemoryForBackfill() bool {
-	return s.excessBytes() <= -s.limitBytes()/backfillDivisor || s.canEvict()
+	freeBytes := -s.excessBytes()
+	if freeBytes >= s.limitBytes()/backfillDivisor || s.canEvict() {
+		return true
+	}
+	size := index.SizeOf(s.space, s.indexDB(), s.indexes.Named(s.indexes.Backfills()[0].Name))
+	return freeBytes > size.PinnedBytes+size.RowBytes
 }
 
 // hasDiskForIndexes reports whether the entry has added less than one of the limits in DiskRoom.
