@@ -51,7 +51,7 @@ func do(t testing.TB, c *resp.Client, line string) resp.Value {
 func TestSettingChangesReportedVersion(t *testing.T) {
 	t.Parallel()
 	w := dial(t, "tcp", startCluster(t, 1, nil)[0].addr)
-	for _, version := range []string{"7.4.0", "8.10.1"} {
+	for _, version := range []string{"8.6.0", "8.10.1"} {
 		if got := w.do(t, "INFO server"); !strings.Contains(got, "redis_version:"+version+"\r\n") {
 			t.Errorf("INFO lacks %s: %s", version, got)
 		}
