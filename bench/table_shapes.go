@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
+
+	"redoubt/raft"
 )
 
 // RunShapes measures the memory for small collections in one node, beside one Redis. It reports its progress to say,
@@ -66,13 +69,16 @@ func (t *tableTrial) memory(s *server) figures {
 	allocated := "used_memory"
 	if s.cluster != nil {
 		allocated = "allocator_allocated"
+		// The newest entries of the log stay in memory, and have the elements once more. A long one takes their place.
+		t.check(call(s.Node, "SET", "bench:filler", strings.Repeat("x", 2*raft.DefaultCacheBytes)))
+		t.check(call(s.Node, "DEL", "bench:filler"))
 		t.check(call(s.Node, "MEMORY", "PURGE"))
 		t.check(call(s.Node, "MEMORY", "PURGE")) // a sync.Pool keeps its objects through one collection
 	}
 	return figures{"allocated": t.info(s, allocated), "used_memory": t.info(s, "used_memory")}
 }
 
-// storeScript makes the elements in the server. If a client sent them, the log in memory would have them too.
+// storeScript makes the elements in the server.
 const storeScript = `
 local typeName, kind, elements, first, last = unpack(ARGV)
 local command = ({hash = 'HSET', set = 'SADD', zset = 'ZADD', list = 'RPUSH'})[typeName]
