@@ -86,6 +86,10 @@ func (l *link) contentOfDump(k key, payload []byte) (content, error) {
 		if err != nil {
 			return c, err
 		}
+		if err := replies[1].Err(); resp.ErrorCode(err) == "NOPERM" {
+			c.omission = "it cannot be checked: " + err.Error()
+			break
+		}
 		if slices.ContainsFunc(replies[1:], func(v resp.Value) bool { return v.Type == '$' && !v.Null }) {
 			c.omission = remedy
 			break

@@ -51,6 +51,10 @@ func TestACutOverFindsAttributesThatRedisDoesNotSave(t *testing.T) {
 	}
 	p.migrate("--cut-over", "--pause", "0").ends(exitError, "SETATTR and without CAS")
 
+	must(t, p.redis, "ACL", "SETUSER", "default", "-vgetattr")
+	p.migrate("--cut-over", "--pause", "0").ends(exitError, "NOPERM")
+	must(t, p.redis, "ACL", "SETUSER", "default", "+vgetattr")
+
 	must(t, p.redis, strings.Fields("VADD v VALUES 2 1 4 z SETATTR {}")...)
 	must(t, p.node, "FLUSHALL")
 	p.migrate("--cut-over", "--pause", "0").ends(exitOK, "equal")
